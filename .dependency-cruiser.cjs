@@ -164,7 +164,7 @@ module.exports = {
     forbid(
       'native-packages-stay-in-their-adapter',
       '',
-      { pathNot: '^(src/io|mount/fuse-native|mount/descriptor-calls|src/gen|test)' },
+      { pathNot: '^(src/io|mount/fuse-native|src/gen|test)' },
       { path: 'node_modules/(rocksdb|fuse-native|koffi|@grpc|prom-client)/' },
     ),
   ],

@@ -95,7 +95,7 @@ async function pathBelow(entry: MountEntry, { path, ino }: Part): Promise<string
  * without CAP_DAC_READ_SEARCH or koffi.
  */
 async function withRootOf(entry: MountEntry, work: (root: string) => Promise<boolean>): Promise<boolean> {
-  const inside = await open(entry.mountPoint, 'r').catch(() => undefined);
+  await using inside = await open(entry.mountPoint, 'r').catch(() => undefined);
   if (inside === undefined) return false;
   let fd: number | undefined;
   try {
@@ -106,7 +106,6 @@ async function withRootOf(entry: MountEntry, work: (root: string) => Promise<boo
     throw error;
   } finally {
     if (fd !== undefined) closeSync(fd);
-    await inside.close();
   }
 }
 

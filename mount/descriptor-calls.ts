@@ -1,6 +1,6 @@
 import { closeSync } from 'node:fs';
 import { getSystemErrorName } from 'node:util';
-import type Koffi from 'koffi';
+import { loadKoffi } from '../src/io/os/own-functions.ts';
 
 /** Values of Linux, the same on every architecture for which koffi has a binary. */
 const AF_UNIX = 1;
@@ -34,40 +34,21 @@ export interface DescriptorSocket {
 export type SocketKind = 'stream' | 'datagram';
 
 /** System calls that Node.js lacks. None waits. Errors have a `code`. */
-export interface DescriptorCalls {
-  readonly openPair: () => DescriptorSocket;
-  /** Returns a socket that is connected to the Unix socket at `path`. */
-  readonly connect: (path: string, kind: SocketKind) => number;
-  /** Returns a new socket that receives the datagrams for `path`. */
-  readonly openMailbox: (path: string) => number;
-  readonly send: (socket: number, fd: number) => void;
-  /** Throws if no descriptor has arrived. */
-  readonly receive: (socket: number) => number;
-  /** True also after the peer has hung up. */
-  readonly isReadable: (fd: number) => boolean;
-  /** Whether poll(2) reports an error, as /dev/fuse does after the end of its connection. */
-  readonly hasFailed: (fd: number) => boolean;
-  readonly duplicate: (fd: number) => number;
-  /** Takes a flock(2), unless that of another open file is in its way. */
-  readonly tryLock: (fd: number, kind: keyof typeof LOCKS) => boolean;
-  /** The same with an open file description lock of fcntl(2). It throws other errors. */
-  readonly tryRecordLock: (fd: number, kind: keyof typeof LOCKS) => boolean;
-}
+export type DescriptorCalls = ReturnType<typeof descriptorCalls>;
 
-type Bind = (
-  name: string,
-  parameters: (string | ReturnType<typeof Koffi.pointer>)[],
-) => (...values: unknown[]) => number;
+type Koffi = ReturnType<typeof loadKoffi>;
+type ParameterType = string | ReturnType<Koffi['pointer']>;
+type Bind = (name: string, parameters: ParameterType[]) => (...values: unknown[]) => number;
 
-let loaded: Promise<DescriptorCalls> | undefined;
+let loaded: DescriptorCalls | undefined;
 
 /** Rejects if the optional package koffi, or its binary for this machine, is missing. */
-export function loadDescriptorCalls(): Promise<DescriptorCalls> {
-  loaded ??= import('koffi').then(({ default: koffi }) => descriptorCalls(koffi));
+export async function loadDescriptorCalls(): Promise<DescriptorCalls> {
+  loaded ??= descriptorCalls(loadKoffi());
   return loaded;
 }
 
-function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
+function descriptorCalls(koffi: Koffi) {
   // The symbols of the process include those of its C library, be it glibc or musl.
   const libc = koffi.load(null);
   const bind: Bind = (name, parameters) => {
@@ -88,7 +69,7 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
   return {
     send,
     receive,
-    openPair() {
+    openPair(): DescriptorSocket {
       const ends = new Int32Array(2);
       socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends);
       return {
@@ -99,16 +80,22 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
         },
       };
     },
-    ...namedSocketCalls(bind),
-    isReadable: (fd) => poll(Int32Array.of(fd, POLLIN), 1, 0) === 1,
-    hasFailed: (fd) => poll(Int32Array.of(fd, 0), 1, 0) === 1,
-    duplicate: (fd) => fcntl(fd, F_DUPFD_CLOEXEC, 0),
-    tryLock: (fd, kind) => flock(fd, LOCKS[kind] | LOCK_NB) === 0,
-    tryRecordLock(fd, kind) {
+    /** Returns a socket that is connected to the Unix socket at `path`. */
+    connect: socketOpener(bind, 'connect'),
+    /** Returns a new socket that receives the datagrams for `path`. */
+    openMailbox: socketOpener(bind, 'bind'),
+    /** True also after the peer has hung up. */
+    isReadable: (fd: number): boolean => poll(Int32Array.of(fd, POLLIN), 1, 0) === 1,
+    /** Whether poll(2) reports an error, as /dev/fuse does after the end of its connection. */
+    hasFailed: (fd: number): boolean => poll(Int32Array.of(fd, 0), 1, 0) === 1,
+    duplicate: (fd: number): number => fcntl(fd, F_DUPFD_CLOEXEC, 0),
+    /** Takes a flock(2), unless that of another open file is in its way. */
+    tryLock: (fd: number, kind: keyof typeof LOCKS): boolean => flock(fd, LOCKS[kind] | LOCK_NB) === 0,
+    /** The same with an open file description lock of fcntl(2). It throws other errors. */
+    tryRecordLock(fd: number, kind: keyof typeof LOCKS): boolean {
+      const lock = new Int16Array(FLOCK_SHORTS).fill(RECORD_LOCKS[kind], 0, 1);
       try {
-        return (
-          fcntlWithStruct(fd, F_OFD_SETLK, new Int16Array(FLOCK_SHORTS).fill(RECORD_LOCKS[kind], 0, 1)) === 0
-        );
+        return fcntlWithStruct(fd, F_OFD_SETLK, lock) === 0;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return false;
         throw error;
@@ -117,27 +104,24 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
   };
 }
 
-function namedSocketCalls(bind: Bind): Pick<DescriptorCalls, 'connect' | 'openMailbox'> {
+function socketOpener(bind: Bind, name: 'connect' | 'bind'): (path: string, kind?: SocketKind) => number {
   const socket = bind('socket', ['int', 'int', 'int']);
-  const opener = (name: string): ((path: string, kind?: SocketKind) => number) => {
-    const attach = bind(name, ['int', 'void *', 'uint32_t']);
-    return (path, kind) => {
-      const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
-      const type = kind === 'stream' ? SOCK_STREAM : SOCK_DGRAM;
-      const fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-      try {
-        attach(fd, address, address.length);
-        return fd;
-      } catch (error) {
-        closeSync(fd);
-        throw error;
-      }
-    };
+  const attach = bind(name, ['int', 'void *', 'uint32_t']);
+  return (path, kind) => {
+    const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
+    const type = kind === 'stream' ? SOCK_STREAM : SOCK_DGRAM;
+    const fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    try {
+      attach(fd, address, address.length);
+      return fd;
+    } catch (error) {
+      closeSync(fd);
+      throw error;
+    }
   };
-  return { connect: opener('connect'), openMailbox: opener('bind') };
 }
 
-function passingCalls(koffi: typeof Koffi, bind: Bind): Pick<DescriptorCalls, 'send' | 'receive'> {
+function passingCalls(koffi: Koffi, bind: Bind) {
   const iovec = koffi.struct({ base: 'void *', length: 'size_t' });
   const msghdr = koffi.struct({
     name: 'void *',
@@ -157,20 +141,17 @@ function passingCalls(koffi: typeof Koffi, bind: Bind): Pick<DescriptorCalls, 's
     return { name: null, nameLength: 0, iov, iovLength: 1, control, controlLength: control.length, flags: 0 };
   };
   return {
-    send(socket, fd) {
+    send(socket: number, fd: number): void {
       const control = Buffer.alloc(koffi.sizeof(rights));
       const length = koffi.offsetof(rights, 'fd') + koffi.sizeof('int');
       koffi.encode(control, rights, { length, level: SOL_SOCKET, type: SCM_RIGHTS, fd });
       sendmsg(socket, messageWith(control), MSG_DONTWAIT | MSG_NOSIGNAL);
     },
-    receive(socket) {
+    /** Throws if no descriptor has arrived. */
+    receive(socket: number): number {
       const control = Buffer.alloc(koffi.sizeof(rights));
       recvmsg(socket, messageWith(control), MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-      const { level, type, fd } = koffi.decode(control, rights) as {
-        level: number;
-        type: number;
-        fd: number;
-      };
+      const { level, type, fd } = koffi.decode(control, rights) as Record<'level' | 'type' | 'fd', number>;
       if (level !== SOL_SOCKET || type !== SCM_RIGHTS) throw new Error('the message has no descriptor');
       return fd;
     },

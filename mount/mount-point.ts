@@ -11,7 +11,10 @@ import {
   statfs,
   writeFile,
 } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { join, parse, resolve } from 'node:path';
+import { isWithin } from '../src/base/is-within.ts';
+import { O_PATH } from '../src/base/posix.ts';
+import type { StopOptions } from './front-end.ts';
 import { hasWorker, isAlive } from './keeper/kept-mount.ts';
 import { isServerStuck, keptMount, recordFolder } from './serving-process.ts';
 import { findFusermount, programEnvironment } from './system-programs.ts';
@@ -97,23 +100,16 @@ export function parseMountInfo(text: string): MountEntry[] {
 
 /** The mounts of this namespace, in mount order. */
 export async function readMounts(): Promise<MountEntry[]> {
-  try {
-    return parseMountInfo(await readFile('/proc/self/mountinfo', 'utf8'));
-  } catch {
-    return []; // not Linux
-  }
+  // Other systems than Linux lack the file.
+  return parseMountInfo(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''));
 }
 
 /** The mount that contains this absolute path. Does not access the path itself. */
 export function mountOf(mounts: readonly MountEntry[], path: string): MountEntry | undefined {
-  const contains = ({ mountPoint }: MountEntry): boolean =>
-    mountPoint === '/' || path === mountPoint || path.startsWith(`${mountPoint}/`);
-  const depth = ({ mountPoint }: MountEntry): number => mountPoint.length;
-  return mounts.filter(contains).reduce<MountEntry | undefined>(
-    // A later mount covers an earlier one at the same place.
-    (best, entry) => (best === undefined || depth(entry) >= depth(best) ? entry : best),
-    undefined,
-  );
+  const around = mounts.filter(({ mountPoint }) => isWithin(path, mountPoint));
+  const deepest = Math.max(...around.map(({ mountPoint }) => mountPoint.length));
+  // A later mount covers an earlier one at the same place.
+  return around.findLast(({ mountPoint }) => mountPoint.length === deepest);
 }
 
 /** The topmost mount at this absolute path. Does not access the path itself. */
@@ -133,15 +129,18 @@ export async function resolveMount(path: string): Promise<MountEntry | undefined
   return (await findMount(target)) ?? (await findMount(await realpath(target).catch(() => target)));
 }
 
+/** Like `resolveMount`, but undefined for a mount of another file system. */
+export async function resolveRingfs(path: string): Promise<MountEntry | undefined> {
+  const mounted = await resolveMount(path);
+  return mounted !== undefined && isRingfs(mounted) ? mounted : undefined;
+}
+
 /** Mount points that show the file system of this device or a part of it, in mount order. */
-export async function mountPointsOf(device: string, { whole = false } = {}): Promise<string[]> {
+export async function mountPointsOf(device: string): Promise<string[]> {
   const mounts = await readMounts();
   const isOnTop = ({ mountPoint }: MountEntry): boolean =>
     mounts.findLast((entry) => entry.mountPoint === mountPoint)?.device === device;
-  const found = mounts.filter(
-    (entry) => entry.device === device && (!whole || entry.root === '/') && isOnTop(entry),
-  );
-  return found.map((entry) => entry.mountPoint);
+  return mounts.filter((entry) => entry.device === device && isOnTop(entry)).map((entry) => entry.mountPoint);
 }
 
 /** Whether any mount shows the file system of this device, or a part of it. */
@@ -185,13 +184,8 @@ function codeOf(error: unknown): string | undefined {
  * mount whose process is dead or does not answer.
  */
 async function resolveMountPath(path: string): Promise<string> {
-  const absolute = resolve(path);
-  if (absolute === '/') return absolute;
-  try {
-    return join(await realpath(dirname(absolute)), basename(absolute));
-  } catch {
-    return absolute;
-  }
+  const { dir, base } = parse(resolve(path));
+  return join(await realpath(dir).catch(() => dir), base);
 }
 
 /** True if the process of this mount was killed and cannot end, see serving-process.ts. */
@@ -315,14 +309,7 @@ export function umountHelperOptions(): string[] {
   return existsSync('/sbin/umount.ringfs') ? ['helper=ringfs'] : [];
 }
 
-export interface UmountOptions {
-  /** Detach now; files that are open keep working until they are closed. */
-  readonly lazy?: boolean;
-  /** Detach now and fail everything that is under way. */
-  readonly force?: boolean;
-}
-
-function umountCommand(path: string, { lazy, force }: UmountOptions): [string, string[]] {
+function umountCommand(path: string, { lazy, force }: StopOptions): [string, string[]] {
   if (process.platform !== 'linux') return ['umount', [...(lazy || force ? ['-f'] : []), path]];
   if (ownUid() !== 0) {
     return [findFusermount('fusermount3') ?? 'fusermount', ['-u', ...(lazy || force ? ['-z'] : []), path]];
@@ -340,16 +327,12 @@ async function abortConnection({ device }: Pick<MountEntry, 'device'>): Promise<
   await writeFile(control, '1', { flag: constants.O_WRONLY }).catch(() => {});
 }
 
-/** open(2) with this flag sends no request to the mount. */
-const O_PATH = 0o1000_0000;
-
 /** Fails all requests of a mount, and leaves it in place as a dead one. */
 export async function abortMount(mounted: MountEntry): Promise<void> {
   if (ownUid() !== 0) return await abortConnection(mounted);
   // umount -f aborts first, and then finds the mount in use.
-  const inUse = await open(mounted.mountPoint, O_PATH);
+  await using _inUse = await open(mounted.mountPoint, O_PATH);
   await runCommand('umount', ['-i', '-c', '-f', mounted.mountPoint]);
-  await inUse.close();
 }
 
 /** Like `abortMount`, also for a detached mount. The connection must not have ended. */
@@ -371,7 +354,7 @@ export function checkMayUnmount({ mountPoint, ownerUid = 0 }: MountEntry): void 
  * cannot end, see serving-process.ts. Throws MountError `busy`, `not-mounted`, `not-root` or
  * `failed`.
  */
-export async function umountPath(path: string, options: UmountOptions = {}): Promise<void> {
+export async function umountPath(path: string, options: StopOptions = {}): Promise<void> {
   const mounted = await resolveMount(path);
   if (process.platform === 'linux' && mounted === undefined) {
     throw new MountError('not-mounted', `${path} is not mounted`);
@@ -394,7 +377,7 @@ export function detachTopmost(mountPoint: string): Promise<void> {
   return runUmount(mountPoint, { lazy: true });
 }
 
-async function runUmount(path: string, options: UmountOptions): Promise<void> {
+async function runUmount(path: string, options: StopOptions): Promise<void> {
   const { failed, output } = await runCommand(...umountCommand(path, options));
   if (!failed) return;
   if (/busy/i.test(output)) {
@@ -409,9 +392,8 @@ async function runUmount(path: string, options: UmountOptions): Promise<void> {
 
 /** The RingFS at `path`, if its process is gone. */
 export async function findDeadMount(path: string): Promise<MountEntry | undefined> {
-  const mounted = await resolveMount(path);
-  if (mounted === undefined || !isRingfs(mounted)) return undefined;
-  return (await isDead(mounted.mountPoint, mounted)) ? mounted : undefined;
+  const mounted = await resolveRingfs(path);
+  return mounted !== undefined && (await isDead(mounted.mountPoint, mounted)) ? mounted : undefined;
 }
 
 /**

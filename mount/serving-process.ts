@@ -172,14 +172,12 @@ async function livingKeeper(device: string, folder: string): Promise<number | un
 async function readRecord(device: string, folder: string): Promise<string> {
   // In the folder of another user, the record may be a FIFO, a link or a huge file.
   const flags = constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW;
-  const file = await open(fileOf(device, folder), flags).catch(() => undefined);
   try {
-    const read = await file?.read({ buffer: Buffer.allocUnsafe(RECORD_BYTES_MAX) });
-    return read?.buffer.toString('utf8', 0, read.bytesRead) ?? '';
+    await using file = await open(fileOf(device, folder), flags);
+    const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(RECORD_BYTES_MAX) });
+    return buffer.toString('utf8', 0, bytesRead);
   } catch {
     return '';
-  } finally {
-    await file?.close();
   }
 }
 

@@ -40,9 +40,8 @@ export type RequestSink = (request: Buffer, done: () => void, call?: Call) => vo
  */
 export type ReplyOutcome = 'delivered' | 'unwanted' | 'refused';
 
-function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException | undefined)?.code;
-}
+const isOneOf = (error: unknown, ...codes: readonly string[]): boolean =>
+  codes.includes((error as NodeJS.ErrnoException | undefined)?.code ?? '');
 
 /**
  * Reads requests from the device, and writes replies and notices to it. Does not interpret them.
@@ -53,7 +52,7 @@ export class Channel {
   readonly #options: ChannelOptions;
   readonly #pool: RequestBuffers;
   #inFlight = 0;
-  #resumeReaders: (() => void)[] = [];
+  readonly #resumeReaders: (() => void)[] = [];
   #ended = false;
 
   constructor(components: ChannelComponents, options: ChannelOptions) {
@@ -105,7 +104,7 @@ export class Channel {
     } catch (error) {
       // ENOENT: the kernel has withdrawn the request that was being read. It does so only when it
       // aborts the connection.
-      if (codeOf(error) === 'ENOENT') this.#ended = true;
+      if (isOneOf(error, 'ENOENT')) this.#ended = true;
       else this.#readFailed(error);
     }
     if (buffer !== undefined) this.#pool.give(buffer);
@@ -136,29 +135,17 @@ export class Channel {
       try {
         return await this.#device.read(buffer);
       } catch (error) {
-        switch (codeOf(error)) {
-          // ENOENT: the request was withdrawn while it was being read.
-          case 'EINTR':
-          case 'EAGAIN':
-          case 'ENOENT':
-            continue;
-          default:
-            this.#readFailed(error);
-            return undefined;
-        }
+        // ENOENT: the request was withdrawn while it was being read.
+        if (isOneOf(error, 'EINTR', 'EAGAIN', 'ENOENT')) continue;
+        this.#readFailed(error);
+        return undefined;
       }
     }
   }
 
   #readFailed(error: unknown): void {
-    switch (codeOf(error)) {
-      case 'ENODEV':
-      case 'ECONNABORTED':
-        this.#ended = true;
-        return;
-      default:
-        this.#logger.error({ err: error }, 'reading the FUSE device failed');
-    }
+    if (isOneOf(error, 'ENODEV', 'ECONNABORTED')) this.#ended = true;
+    else this.#logger.error({ err: error }, 'reading the FUSE device failed');
   }
 
   #deliver(sink: RequestSink, { bytes, borrowed, call }: ReadRequest): void {
@@ -169,11 +156,7 @@ export class Channel {
       open = false;
       this.#inFlight--;
       if (borrowed !== undefined) this.#pool.give(borrowed);
-      if (this.#resumeReaders.length > 0) {
-        const resume = this.#resumeReaders;
-        this.#resumeReaders = [];
-        for (const reader of resume) reader();
-      }
+      if (this.#resumeReaders.length > 0) for (const resume of this.#resumeReaders.splice(0)) resume();
     };
     sink(bytes, done, call);
   }
@@ -184,15 +167,11 @@ export class Channel {
       this.#device.writeReply(pieces.length > REPLY_PIECES_MAX ? [Buffer.concat(pieces)] : pieces);
       return 'delivered';
     } catch (error) {
-      switch (codeOf(error)) {
-        case 'ENOENT': // the request was interrupted
-        case 'ENODEV': // unmounted
-          return 'unwanted';
-        default:
-          if (this.#isOutsideConnection(error, pieces[0])) return 'unwanted';
-          this.#logger.error({ err: error, bytes: pieces[0]?.length }, 'the kernel refused a reply');
-          return 'refused';
-      }
+      // ENOENT: the request was interrupted. ENODEV: the file system is unmounted.
+      if (isOneOf(error, 'ENOENT', 'ENODEV')) return 'unwanted';
+      if (this.#isOutsideConnection(error, pieces[0])) return 'unwanted';
+      this.#logger.error({ err: error, bytes: pieces[0]?.length }, 'the kernel refused a reply');
+      return 'refused';
     }
   }
 
@@ -204,14 +183,9 @@ export class Channel {
     try {
       await this.#device.writeNotice(notice);
     } catch (error) {
-      switch (codeOf(error)) {
-        case 'ENOENT': // not cached
-        case 'ENODEV':
-          return;
-        default:
-          if (this.#isOutsideConnection(error, notice)) return;
-          this.#logger.warn({ err: error }, 'the kernel refused an invalidation');
-      }
+      // ENOENT: the kernel has not cached the inode.
+      if (isOneOf(error, 'ENOENT', 'ENODEV') || this.#isOutsideConnection(error, notice)) return;
+      this.#logger.warn({ err: error }, 'the kernel refused an invalidation');
     }
   }
 
@@ -220,7 +194,7 @@ export class Channel {
    * cache nothing then. The readers may learn of the end only later.
    */
   #isOutsideConnection(error: unknown, message: Uint8Array | undefined): boolean {
-    if (codeOf(error) !== 'EINVAL' || message === undefined || !isNotice(message)) return false;
+    if (!isOneOf(error, 'EINVAL') || message === undefined || !isNotice(message)) return false;
     this.#logger.debug({ err: error }, 'the kernel takes no notice now');
     return true;
   }

@@ -25,6 +25,8 @@ export interface Device {
   close(): void;
 }
 
+const readInto = promisify(read);
+
 /** The error of the kernel for a connection that has ended. */
 const closedError = (): Error => Object.assign(new Error('ENODEV: the device is closed'), { code: 'ENODEV' });
 
@@ -47,13 +49,8 @@ export class KernelDevice implements Device {
     return new KernelDevice(await promisify(open)(path, 'r+'), poll);
   }
 
-  read(buffer: Buffer): Promise<number> {
-    return new Promise((resolve, reject) => {
-      read(this.fd, buffer, 0, buffer.length, null, (error, count) => {
-        if (error === null) resolve(count);
-        else reject(error);
-      });
-    });
+  async read(buffer: Buffer): Promise<number> {
+    return (await readInto(this.fd, buffer, 0, buffer.length, null)).bytesRead;
   }
 
   writeReply(pieces: readonly Uint8Array[]): void {

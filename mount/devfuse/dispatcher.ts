@@ -1,17 +1,15 @@
 import { shareListener } from '../../src/base/abort.ts';
 import { deferred } from '../../src/base/async.ts';
+import { totalLength } from '../../src/base/bytes.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
-import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Call } from '../../src/ports/intents.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import type { ReplyUpdate } from './attributes/updates.ts';
-import type { Channel } from './channel.ts';
 import { type ContextComponents, startHandlers } from './handlers/context.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
-import type { KernelCaches } from './kernel-caches.ts';
 import { OPCODE, opcodeName } from './protocol/constants.ts';
 import { decodeBatchForget, decodeForget } from './protocol/entries.ts';
 import { decodeHeader, encodeError, finishReply, peekUnique, type RequestHeader } from './protocol/header.ts';
@@ -24,7 +22,7 @@ import {
   negotiate,
 } from './protocol/init.ts';
 import { mayWait } from './protocol/locks.ts';
-import { bytesOf, MalformedRequest, type RequestReader } from './protocol/wire.ts';
+import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { RequestProfile } from './request-profile.ts';
 import { resumeKernelCaches } from './takeover/resume-caches.ts';
 
@@ -62,12 +60,8 @@ function newController(): AbortController {
 
 /** Passes every request to its handler and sends the reply. No request makes it throw. */
 export class Dispatcher {
-  readonly #channel: Pick<Channel, 'reply'>;
-  readonly #fileSystem: FileSystem;
-  readonly #logger: Logger;
-  readonly #caches: KernelCaches;
+  readonly #c: DispatcherComponents;
   readonly #interrupts: InterruptPolicy;
-  readonly #syncPatience: ContextComponents['syncPatience'];
   readonly #options: DispatcherOptions;
   readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
@@ -80,14 +74,10 @@ export class Dispatcher {
   readonly initialized: Promise<Negotiated & Features> = this.#initialized.promise;
 
   constructor(components: DispatcherComponents, options: DispatcherOptions) {
-    this.#channel = components.channel;
-    this.#fileSystem = components.fileSystem;
-    this.#logger = components.logger;
+    this.#c = components;
     this.#interrupts = components.interrupts ?? immediateInterrupts;
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
-    this.#caches = components.caches;
-    this.#syncPatience = components.syncPatience;
     this.#options = options;
     // The rejection must not count as unhandled, even if the caller does not wait for it any more.
     this.initialized.catch(() => {});
@@ -95,13 +85,12 @@ export class Dispatcher {
 
   /** Continues a connection that an earlier worker has negotiated. */
   resume(features: Features): void {
-    this.#context = { ...this.#start(features), resumed: resumeKernelCaches(this.#caches, this.#fileSystem) };
+    const { caches, fileSystem } = this.#c;
+    this.#context = { ...this.#start(features), resumed: resumeKernelCaches(caches, fileSystem) };
   }
 
   #start(features: Features): HandlerContext {
-    const components = { channel: this.#channel, fileSystem: this.#fileSystem, caches: this.#caches };
-    const syncPatience = this.#syncPatience;
-    return startHandlers({ ...components, syncPatience }, features, this.#options.attrTimeoutMs);
+    return startHandlers(this.#c, features, this.#options.attrTimeoutMs);
   }
 
   /** Interrupts all pending requests, since no caller waits for them any more. */
@@ -147,23 +136,23 @@ export class Dispatcher {
   }
 
   #refuseUndecodable(bytes: Buffer, error: unknown): void {
-    this.#logger.error({ err: error, bytes: bytes.length }, 'undecodable request from the kernel');
+    this.#c.logger.error({ err: error, bytes: bytes.length }, 'undecodable request from the kernel');
     const unique = peekUnique(bytes);
-    if (unique !== undefined) this.#channel.reply([encodeError(unique, ERRNO.EINVAL)]);
+    if (unique !== undefined) this.#c.channel.reply([encodeError(unique, ERRNO.EINVAL)]);
   }
 
   #init(header: RequestHeader, body: RequestReader): void {
     try {
       const request = decodeInit(body);
       const negotiated = negotiate(request, this.#options.init);
-      this.#channel.reply([finishReply(encodeInit(negotiated, this.#options.init), header.unique)]);
+      this.#c.channel.reply([finishReply(encodeInit(negotiated, this.#options.init), header.unique)]);
       if (negotiated === undefined) return;
       const features = { kernelMinor: request.minor, ...negotiated };
       this.#context = this.#start(features);
-      this.#logger.info(features, 'FUSE connection negotiated');
+      this.#c.logger.info(features, 'FUSE connection negotiated');
       this.#initialized.resolve(features);
     } catch (error) {
-      this.#channel.reply([encodeError(header.unique, ERRNO.EPROTO)]);
+      this.#c.channel.reply([encodeError(header.unique, ERRNO.EPROTO)]);
       this.#initialized.reject(error);
     }
   }
@@ -173,11 +162,11 @@ export class Dispatcher {
       const isSingle = header.opcode === OPCODE.FORGET;
       const all = isSingle ? [{ nodeId: header.nodeId, count: decodeForget(body) }] : decodeBatchForget(body);
       for (const { nodeId, count } of all) {
-        this.#caches.inherited?.forgotten(nodeId);
-        this.#fileSystem.forget(this.#caches.moved.forgotten(nodeId, count), count);
+        this.#c.caches.inherited?.forgotten(nodeId);
+        this.#c.fileSystem.forget(this.#c.caches.moved.forgotten(nodeId, count), count);
       }
     } catch (error) {
-      this.#logger.error({ err: error, ino: header.nodeId }, 'forgetting inodes failed');
+      this.#c.logger.error({ err: error, ino: header.nodeId }, 'forgetting inodes failed');
     }
   }
 
@@ -186,24 +175,24 @@ export class Dispatcher {
     try {
       interrupted = body.id();
     } catch (error) {
-      this.#logger.error({ err: error }, 'undecodable interrupt from the kernel');
-      this.#channel.reply([encodeError(header.unique, ERRNO.EINVAL)]);
+      this.#c.logger.error({ err: error }, 'undecodable interrupt from the kernel');
+      this.#c.channel.reply([encodeError(header.unique, ERRNO.EINVAL)]);
       return;
     }
     // A successful interrupt has no reply. EAGAIN makes the kernel send the interrupt again, unless
     // the request has been answered. The request may still be with the other reader.
     const request = this.#pending.get(interrupted);
-    if (request === undefined) this.#channel.reply([encodeError(header.unique, ERRNO.EAGAIN)]);
+    if (request === undefined) this.#c.channel.reply([encodeError(header.unique, ERRNO.EAGAIN)]);
     else this.#interrupts.interrupt(request, () => this.#pending.get(interrupted) === request);
   }
 
   #answer(header: RequestHeader, body: RequestReader, done: () => void, call: Call | undefined): void {
     const controller = this.#controllers.pop() ?? newController();
     const isAwaited = !IN_BACKGROUND.has(header.opcode);
-    const update = this.#caches.updates.begin(header.pid, isAwaited);
+    const update = this.#c.caches.updates.begin(header.pid, isAwaited);
     if (isAwaited) {
-      this.#caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
-      this.#caches.races.asked(header.nodeId, header.opcode, update);
+      this.#c.caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
+      this.#c.caches.races.asked(header.nodeId, header.opcode, update);
     }
     this.#profile?.begin(header);
     try {
@@ -278,30 +267,30 @@ export class Dispatcher {
     const { unique } = header;
     this.#profile?.end(unique, reply);
     if (typeof reply === 'string') {
-      this.#channel.reply([encodeError(unique, ERRNO[reply])]);
+      this.#c.channel.reply([encodeError(unique, ERRNO[reply])]);
       return;
     }
     const { message, data } = reply;
     const pieces =
       data === undefined
         ? [finishReply(message, unique)]
-        : [finishReply(message, unique, bytesOf(data)), ...data];
-    const outcome = this.#channel.reply(pieces);
+        : [finishReply(message, unique, totalLength(data)), ...data];
+    const outcome = this.#c.channel.reply(pieces);
     reply.pins?.release();
     if (outcome === 'delivered') return;
     reply.undelivered?.();
-    if (outcome === 'refused') this.#channel.reply([encodeError(unique, ERRNO.EIO)]);
+    if (outcome === 'refused') this.#c.channel.reply([encodeError(unique, ERRNO.EIO)]);
   }
 
   #errnoOf(thrown: unknown, { opcode, nodeId, pid }: RequestHeader): ErrnoName {
     const fields = { operation: opcodeName(opcode), ino: nodeId, pid };
     if (thrown instanceof MalformedRequest) {
-      this.#logger.error({ err: thrown, ...fields }, 'malformed request from the kernel');
+      this.#c.logger.error({ err: thrown, ...fields }, 'malformed request from the kernel');
       return 'EINVAL';
     }
     const error = asFsError(thrown);
-    if (error !== thrown) this.#logger.error({ err: thrown, ...fields }, 'a request failed unexpectedly');
-    else if (error.code === 'EIO') this.#logger.warn({ err: error, ...fields }, 'a request failed');
+    if (error !== thrown) this.#c.logger.error({ err: thrown, ...fields }, 'a request failed unexpectedly');
+    else if (error.code === 'EIO') this.#c.logger.warn({ err: error, ...fields }, 'a request failed');
     return error.code;
   }
 }

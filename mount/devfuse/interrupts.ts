@@ -1,8 +1,7 @@
 import { FsError } from '../../src/base/errno.ts';
 import { MOUNT_PATIENCE_MS } from '../../src/base/limits.ts';
 import type { Timers } from '../../src/ports/clock.ts';
-import { type CallerSignals, signalsOf } from '../caller-signals.ts';
-import { isUmountCommand } from './handlers/sync.ts';
+import { type CallerSignals, isUmountCommand, signalsOf } from '../caller-status.ts';
 
 /** A request without a reply yet. */
 export interface PendingRequest {

@@ -40,14 +40,13 @@ export class HeapRequestBuffers implements RequestBuffers {
   }
 
   take(): Buffer | Promise<Buffer> {
-    if (this.#out >= this.#outMax) return new Promise((resolve) => this.#waiting.push(resolve));
-    this.#out++;
-    return this.#idle.pop() ?? Buffer.allocUnsafeSlow(this.#sizeBytes);
+    return this.tryTake() ?? new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   tryTake(): Buffer | undefined {
-    const buffer = this.#out < this.#outMax ? this.take() : undefined;
-    return buffer instanceof Promise ? undefined : buffer;
+    if (this.#out >= this.#outMax) return undefined;
+    this.#out++;
+    return this.#idle.pop() ?? Buffer.allocUnsafeSlow(this.#sizeBytes);
   }
 
   filled(buffer: Buffer, length: number): ReadRequest {

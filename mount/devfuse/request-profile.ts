@@ -1,3 +1,4 @@
+import { totalLength } from '../../src/base/bytes.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import type { Outcome } from '../profile/tally.ts';
 import type { Answer } from './handlers/handler.ts';
@@ -40,5 +41,5 @@ function outcomeOf(opcode: number, reply: Answer): Outcome {
   // The first field of struct fuse_write_out.
   if (opcode === OPCODE.WRITE) return { bytes: reply.message.readUInt32LE(OUT_HEADER_BYTES) };
   if (opcode !== OPCODE.READ) return {};
-  return { bytes: (reply.data ?? []).reduce((sum, { length }) => sum + length, 0) };
+  return { bytes: totalLength(reply.data ?? []) };
 }

@@ -2,13 +2,10 @@ import type Fuse from 'fuse-native';
 import type { Signal } from 'fuse-native';
 import { ERRNO } from '../../src/base/errno.ts';
 import { MountError } from '../mount-point.ts';
+import type { PathOperations } from './operations.ts';
 
-/** Operations that the package gets wrong. `path` is absolute within the mount. */
-export interface NativeOperations {
-  fgetattrArray(path: string, fd: number): Promise<Uint32Array>;
-  getxattrBytes(path: string, name: string): Promise<Uint8Array>;
-  listxattrBytes(path: string): Promise<readonly Uint8Array[]>;
-}
+/** Operations that the package gets wrong. */
+type NativeOperations = Pick<PathOperations, 'fgetattrArray' | 'getxattrBytes' | 'listxattrBytes'>;
 
 /** Position of `utimens` in the native table of operations (fuse-native.c, op_utimens). */
 const OP_UTIMENS = 12;

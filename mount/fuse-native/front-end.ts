@@ -1,4 +1,5 @@
 import { existsSync, readdirSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { assert, defined } from '../../src/base/assert.ts';
 import { deferred, settlesWithin } from '../../src/base/async.ts';
 import { asFsError } from '../../src/base/errno.ts';
@@ -135,15 +136,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
       fsname: nativeMountOptions(this.#options, { isRoot, hasHelper }),
       defaultPermissions: true,
     });
-    await new Promise<void>((resolve, reject) => {
-      fuse.mount((error) => {
-        if (error === null) resolve();
-        else {
-          reject(
-            new MountError('failed', `fuse-native refused ${directory}: ${error.message}`, { cause: error }),
-          );
-        }
-      });
+    await promisify(fuse.mount.bind(fuse))().catch((cause: Error) => {
+      throw new MountError('failed', `fuse-native refused ${directory}: ${cause.message}`, { cause });
     });
     this.#device = (await findMount(directory))?.device;
     // The mount works without the record, as on a read-only root file system.

@@ -1,3 +1,4 @@
+import { concatBytes, totalLength } from '../../src/base/bytes.ts';
 import { FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { instantOfMs } from '../../src/base/instant.ts';
@@ -7,7 +8,6 @@ import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { FileHandle, FileSystem, OpContext, SetAttrRequest } from '../../src/ports/file-system.ts';
 import { CREATE_ATTEMPTS_MAX } from '../limits.ts';
 import { checkSystemXattr, listedXattrs } from '../xattr-names.ts';
-import type { NativeOperations } from './binding.ts';
 import { PathWalker } from './path-walker.ts';
 import { type ListedStat, type NativeStat, type NativeStatfs, statArray, statfsOf, statOf } from './stat.ts';
 
@@ -31,7 +31,7 @@ export interface Listing {
  * The path-based operations of libfuse 2.9 on an inode-based FileSystem. Every method throws
  * FsError.
  */
-export class PathOperations implements NativeOperations {
+export class PathOperations {
   readonly #fileSystem: FileSystem;
   readonly #walker: PathWalker;
   readonly #ctx: OpContext;
@@ -66,8 +66,8 @@ export class PathOperations implements NativeOperations {
 
   // Attributes
 
-  getattr(path: string): Promise<NativeStat> {
-    return this.#walker.withAttr(path, async (attr) => statOf(attr));
+  async getattr(path: string): Promise<NativeStat> {
+    return statOf(await this.#walker.attrOf(path));
   }
 
   async fgetattrArray(path: string, descriptor: number): Promise<Uint32Array> {
@@ -112,27 +112,23 @@ export class PathOperations implements NativeOperations {
 
   // Names
 
-  #release(attr: Attr): void {
-    this.#fileSystem.forget(attr.ino as Ino, 1);
+  /** Makes an entry, and gives up the reference that comes with it. */
+  async #make(path: string, make: (parent: Ino, name: Uint8Array) => Promise<Attr>): Promise<void> {
+    const { ino } = await this.#walker.withParent(path, make);
+    this.#fileSystem.forget(ino as Ino, 1);
   }
 
   mknod(path: string, mode: number, rdev: number): Promise<void> {
-    return this.#walker.withParent(path, async (parent, name) => {
-      this.#release(await this.#fileSystem.mknod(this.#ctx, parent, name, mode, rdev));
-    });
+    return this.#make(path, (parent, name) => this.#fileSystem.mknod(this.#ctx, parent, name, mode, rdev));
   }
 
   mkdir(path: string, mode: number): Promise<void> {
-    return this.#walker.withParent(path, async (parent, name) => {
-      this.#release(await this.#fileSystem.mkdir(this.#ctx, parent, name, mode & 0o7777));
-    });
+    return this.#make(path, (parent, name) => this.#fileSystem.mkdir(this.#ctx, parent, name, mode & 0o7777));
   }
 
   symlink(target: string, path: string): Promise<void> {
-    return this.#walker.withParent(path, async (parent, name) => {
-      const bytes = Buffer.from(target, 'utf8');
-      this.#release(await this.#fileSystem.symlink(this.#ctx, parent, name, bytes));
-    });
+    const bytes = Buffer.from(target, 'utf8');
+    return this.#make(path, (parent, name) => this.#fileSystem.symlink(this.#ctx, parent, name, bytes));
   }
 
   async readlink(path: string): Promise<string> {
@@ -142,9 +138,7 @@ export class PathOperations implements NativeOperations {
 
   link(existing: string, path: string): Promise<void> {
     return this.#walker.withInode(existing, (ino) =>
-      this.#walker.withParent(path, async (parent, name) => {
-        this.#release(await this.#fileSystem.link(this.#ctx, ino, parent, name));
-      }),
+      this.#make(path, (parent, name) => this.#fileSystem.link(this.#ctx, ino, parent, name)),
     );
   }
 
@@ -183,7 +177,7 @@ export class PathOperations implements NativeOperations {
       for (let attempt = 1; ; attempt++) {
         try {
           const created = await this.#fileSystem.create(this.#ctx, parent, name, mode & 0o7777, flags);
-          this.#release(created.attr);
+          this.#fileSystem.forget(created.attr.ino as Ino, 1);
           return this.#descriptor({ ino: created.attr.ino as Ino, handle: created.handle });
         } catch (error) {
           if (!(error instanceof FsError) || error.code !== 'EEXIST') throw error;
@@ -201,12 +195,8 @@ export class PathOperations implements NativeOperations {
     if (offset >= FILE_SIZE_BYTES_MAX) return 0;
     const { ino, handle } = this.#file(descriptor);
     const pieces = await this.#fileSystem.read(this.#ctx, ino, handle, offset, length);
-    let at = 0;
-    for (const piece of pieces) {
-      buffer.set(piece, at);
-      at += piece.length;
-    }
-    return at;
+    concatBytes(pieces, buffer);
+    return totalLength(pieces);
   }
 
   async write(descriptor: number, data: Uint8Array, offset: number): Promise<number> {

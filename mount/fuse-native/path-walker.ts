@@ -35,18 +35,13 @@ export class PathWalker {
     return this.#walk(componentsOf(path), use);
   }
 
-  async withAttr<T>(path: string, use: (attr: Attr) => Promise<T>): Promise<T> {
+  async attrOf(path: string): Promise<Attr> {
     const names = componentsOf(path);
     const name = names.pop();
-    if (name === undefined) return use(await this.#fileSystem.getattr(this.#ctx, ROOT_INO));
-    return this.#walk(names, async (parent) => {
-      const attr = await this.#fileSystem.lookup(this.#ctx, parent, name);
-      try {
-        return await use(attr);
-      } finally {
-        this.#fileSystem.forget(attr.ino as Ino, 1);
-      }
-    });
+    if (name === undefined) return await this.#fileSystem.getattr(this.#ctx, ROOT_INO);
+    const attr = await this.#walk(names, (parent) => this.#fileSystem.lookup(this.#ctx, parent, name));
+    this.#fileSystem.forget(attr.ino as Ino, 1);
+    return attr;
   }
 
   /** Calls `use` with the last name of the path, which need not exist, and its directory. */

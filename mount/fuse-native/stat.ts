@@ -8,26 +8,13 @@ const PREFERRED_IO_BYTES = 64 * 1024;
 
 const millisecondsOf = (sec: number, nsec: number): number => Math.max(0, msOfInstant({ sec, nsec }));
 
-export interface NativeStat {
-  readonly ino: number;
-  readonly mode: number;
-  readonly nlink: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly rdev: number;
-  readonly size: number;
-  readonly blocks: number;
-  readonly blksize: number;
-  readonly atime: number;
-  readonly mtime: number;
-  readonly ctime: number;
-}
+export type NativeStat = ReturnType<typeof statOf>;
 
 /** Attributes of a directory entry. libfuse uses only the type. */
 export type ListedStat = Pick<NativeStat, 'mode' | 'ino'>;
 
 /** Attributes for the package's `getattr`, with times in milliseconds. */
-export function statOf(attr: Attr): NativeStat {
+export function statOf(attr: Attr) {
   return {
     ino: attr.ino,
     mode: attr.mode,
@@ -64,22 +51,10 @@ export function statArray(stat: NativeStat): Uint32Array {
   ]);
 }
 
-export interface NativeStatfs {
-  readonly bsize: number;
-  readonly frsize: number;
-  readonly blocks: number;
-  readonly bfree: number;
-  readonly bavail: number;
-  readonly files: number;
-  readonly ffree: number;
-  readonly favail: number;
-  readonly fsid: number;
-  readonly flag: number;
-  readonly namemax: number;
-}
+export type NativeStatfs = ReturnType<typeof statfsOf>;
 
 /** Counts have 32 bits, so a large filesystem is reported in larger blocks. */
-export function statfsOf(statfs: StatFs): NativeStatfs {
+export function statfsOf(statfs: StatFs) {
   let unit = statfs.blockSizeBytes;
   while (statfs.totalBytes / unit >= TWO_32) unit *= 2;
   const available = Math.floor(statfs.availableBytes / unit);

@@ -10,10 +10,10 @@ import {
   checkMayUnmount,
   checkMountPoint,
   findDeadMount,
-  isRingfs,
   isStuck,
   type MountEntry,
   resolveMount,
+  resolveRingfs,
   umountHelperOptions,
 } from '../mount-point.ts';
 import { isServed } from '../serving-process.ts';
@@ -77,8 +77,8 @@ export async function holdMountPoint(path: string, logger?: Logger): Promise<voi
 
 /** Like `holdMountPoint`, but it also takes the place of a dead mount or another placeholder. */
 export async function mountPlaceholder(path: string, logger?: Logger): Promise<void> {
-  const mounted = await resolveMount(path);
-  if (mounted !== undefined && isRingfs(mounted)) await replace(mounted, attachPlaceholder, logger);
+  const mounted = await resolveRingfs(path);
+  if (mounted !== undefined) await replace(mounted, attachPlaceholder, logger);
   else await mountOn(path, {}, attachPlaceholder);
 }
 

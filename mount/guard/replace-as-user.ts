@@ -37,16 +37,12 @@ async function canExchange(sibling: string, mountPoint: string): Promise<boolean
 }
 
 async function replaceByExchange(sibling: string, mountPoint: string, attach: Attach): Promise<void> {
-  const bare = await open(sibling);
-  try {
-    await attach(sibling);
-    const { failed, output } = await exchange(sibling, mountPoint, 1);
-    await umountPath(sibling, { lazy: true });
-    if (failed) throw new MountError('failed', `the mount on ${mountPoint} cannot be replaced: ${output}`);
-    await bare.chmod((await stat(sibling)).mode);
-  } finally {
-    await bare.close();
-  }
+  await using bare = await open(sibling);
+  await attach(sibling);
+  const { failed, output } = await exchange(sibling, mountPoint, 1);
+  await umountPath(sibling, { lazy: true });
+  if (failed) throw new MountError('failed', `the mount on ${mountPoint} cannot be replaced: ${output}`);
+  await bare.chmod((await stat(sibling)).mode);
 }
 
 /**
@@ -55,19 +51,15 @@ async function replaceByExchange(sibling: string, mountPoint: string, attach: At
  */
 async function replaceWithGap(mountPoint: string, attach: Attach, logger?: Logger): Promise<void> {
   await umountPath(mountPoint, { lazy: true });
-  const bare = await open(mountPoint);
-  try {
-    await attach(mountPoint);
-    const hidden = `/proc/${process.pid}/fd/${bare.fd}`;
-    const names = await readdir(hidden);
-    if (names.length === 0) return;
-    const sources = names.map((name) => join(hidden, name));
-    const { output } = await runCommand('cp', ['-R', '-n', ...sources, mountPoint]);
-    logger?.error(
-      { mountPoint, names, copyErrors: output },
-      'programs wrote to the local directory beneath the mount; new names were copied, unmount to see the rest',
-    );
-  } finally {
-    await bare.close();
-  }
+  await using bare = await open(mountPoint);
+  await attach(mountPoint);
+  const hidden = `/proc/${process.pid}/fd/${bare.fd}`;
+  const names = await readdir(hidden);
+  if (names.length === 0) return;
+  const sources = names.map((name) => join(hidden, name));
+  const { output } = await runCommand('cp', ['-R', '-n', ...sources, mountPoint]);
+  logger?.error(
+    { mountPoint, names, copyErrors: output },
+    'programs wrote to the local directory beneath the mount; new names were copied, unmount to see the rest',
+  );
 }

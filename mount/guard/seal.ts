@@ -35,14 +35,10 @@ function setImmutable(bare: FileHandle, isSet: boolean): boolean {
 
 async function withBareDirectory<T>(path: string, work: (bare: FileHandle) => Promise<T>): Promise<T> {
   const mounted = await resolveMount(path);
-  const bare = await (mounted === undefined
+  await using bare = await (mounted === undefined
     ? open(path, constants.O_DIRECTORY)
     : withStage(async (stage) => open(await bareDirectory(stage, mounted.mountPoint))));
-  try {
-    return await work(bare);
-  } finally {
-    await bare.close();
-  }
+  return await work(bare);
 }
 
 /** Seals the bare directory, also beneath a mount. Returns false if it stays writable for root. */

@@ -1,6 +1,7 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { type ErrnoName, unless } from '../../src/base/errno.ts';
-import { O_PATH, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
+import { O_PATH } from '../../src/base/posix.ts';
+import { pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
 
 /**
  * Another user may put a symbolic link into a shared directory at any time. So each call takes one

@@ -1,10 +1,11 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { equalBytes } from '../../src/base/bytes.ts';
 import { FsError } from '../../src/base/errno.ts';
+import { O_PATH } from '../../src/base/posix.ts';
 import type { Names } from '../../src/client/files/history/past.ts';
 import { treePath } from '../../src/client/files/tree-path.ts';
 import type { AboutMount } from '../../src/gen/ringfs/v1/mount_questions.ts';
-import { O_PATH, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
+import { pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
 import type { MountEntry } from '../mount-point.ts';
 import { type AnswerTo, askBelow, askInode, type Question, whenFree } from './ask.ts';
 import { closing, descend, reopen, tolerating } from './descriptors.ts';

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FsError } from '../../src/base/errno.ts';
-import { fileType, isDirectory, isRegular, isSymlink } from '../../src/base/posix.ts';
+import { fileType, isDirectory, isRegular, isSymlink, O_PATH } from '../../src/base/posix.ts';
 import { entriesOf, type TreeEntry } from '../../src/client/tree/entries.ts';
 import { xattrsOf } from '../../src/client/tree/inode-rows.ts';
 import { mayRead } from '../../src/client/tree/restore/own-rights.ts';
@@ -24,7 +24,6 @@ import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import {
   linkOpenFile,
   makeNode,
-  O_PATH,
   pathOfFd,
   removeXattr,
   renameToFree,

@@ -6,6 +6,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from '../../src/base/bytes.ts';
 import { asFsError, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { instantOfMs } from '../../src/base/instant.ts';
+import { LruMap } from '../../src/base/lru-map.ts';
 import { fileType, isRegular, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
 import type { DirEntry } from '../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
@@ -81,8 +82,7 @@ export class MountedTree extends NamesOnly implements PastService {
   readonly isPast: boolean;
   readonly #top: TreeTop;
   readonly #places = new Map<number, Place>();
-  /** The most recently used one is last. */
-  readonly #directories = new Map<number, number>();
+  readonly #directories = new LruMap<number, number>();
   /** The names of the directories that are being listed. */
   readonly #listings = new Map<number, Dirent<Buffer>[]>();
   /** A gap has no attributes, and so no number. */
@@ -97,8 +97,11 @@ export class MountedTree extends NamesOnly implements PastService {
 
   /** Closes its descriptors. It opens them again when it needs them. */
   release(): void {
-    for (const fd of this.#directories.values()) closeSync(fd);
-    this.#directories.clear();
+    this.#closeDownTo(0);
+  }
+
+  #closeDownTo(count: number): void {
+    while (this.#directories.size > count) closeSync(this.#directories.takeOldest()!);
   }
 
   has(ino: number): boolean {
@@ -236,13 +239,8 @@ export class MountedTree extends NamesOnly implements PastService {
   /** The descriptor is valid until the next call. */
   #directory(ino: number): number {
     const fd = this.#directories.get(ino) ?? this.open(ino);
-    this.#directories.delete(ino);
     this.#directories.set(ino, fd);
-    for (const [oldest, unused] of this.#directories) {
-      if (this.#directories.size <= OPEN_DIRECTORIES_MAX) break;
-      this.#directories.delete(oldest);
-      closeSync(unused);
-    }
+    this.#closeDownTo(OPEN_DIRECTORIES_MAX);
     return fd;
   }
 }

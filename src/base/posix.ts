@@ -31,6 +31,8 @@ export const O_TRUNC = 0o1000;
 export const O_APPEND = 0o2000;
 export const O_DIRECT = 0o40000;
 export const O_NOATIME = 0o1000000;
+/** Node.js has no constant for it. Such a descriptor sends no request to its file system. */
+export const O_PATH = 0o10000000;
 
 // Flags of renameat2(2).
 export const RENAME_NOREPLACE = 1;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { describeMount, ringfsMounts } from '../../mount/local-mounts.ts';
-import { isRingfs, resolveMount } from '../../mount/mount-point.ts';
+import { resolveRingfs } from '../../mount/mount-point.ts';
 import { ClusterClient } from '../admin/cluster-client.ts';
 import { useAdministratorKeys } from '../admin/discovery/keys.ts';
 import { type MachineCluster, readMachineFiles } from '../admin/discovery/machine-clusters.ts';
@@ -72,11 +72,8 @@ async function mountServices(users: readonly MachineCluster[]): Promise<MountSer
   const services: MountService[] = [];
   for (const { file } of users.filter((each) => isMountFile(each.file))) {
     const directory = directoryIn(file);
-    const mounted = directory === undefined ? undefined : await resolveMount(directory);
-    services.push({
-      file,
-      mountPoint: mounted !== undefined && isRingfs(mounted) ? mounted.mountPoint : undefined,
-    });
+    const mounted = directory === undefined ? undefined : await resolveRingfs(directory);
+    services.push({ file, mountPoint: mounted?.mountPoint });
   }
   return services;
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { isGuarded } from '../../mount/guard/seal.ts';
-import { isRingfs, resolveMount } from '../../mount/mount-point.ts';
+import { resolveMount, resolveRingfs } from '../../mount/mount-point.ts';
 import { isServed } from '../../mount/serving-process.ts';
 import { askServers } from '../admin/server-statuses.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
@@ -23,8 +23,8 @@ export const serverAnswers = async (name: string, address: string): Promise<bool
   (await askServers([address])).statuses.some(({ id }) => id === name);
 
 export async function isMountServed(directory: string): Promise<boolean> {
-  const mounted = await resolveMount(directory);
-  return mounted !== undefined && isRingfs(mounted) && (await isServed(mounted.device));
+  const mounted = await resolveRingfs(directory);
+  return mounted !== undefined && (await isServed(mounted.device));
 }
 
 export async function mountPointState(directory: string | undefined): Promise<Running['mountPoint']> {

@@ -3,6 +3,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { isUmountCommand } from '../../caller-status.ts';
 import { updateBy } from '../attributes/updates.ts';
 import {
   decodeGetattr,
@@ -14,7 +15,6 @@ import {
 import { encodeEmpty } from '../protocol/plain.ts';
 import { recheckChange } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
-import { isUmountCommand } from './sync.ts';
 import { attrValidities, changing, NOT_KEPT, passageOf, withSafeSize } from './validities.ts';
 
 const mayBeWalk = ({ ctx, ino, update }: Request, { names }: HandlerContext): boolean =>

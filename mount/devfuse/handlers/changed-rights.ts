@@ -1,6 +1,6 @@
 import { rightsIn } from '../../../src/client/vfs/squash/file-rights.ts';
 import type { Rights } from '../../../src/core/access/rights.ts';
-import { callerGroups } from '../../caller-groups.ts';
+import { callerGroups } from '../../caller-status.ts';
 import type { HandlerContext, Request } from './handler.ts';
 
 /** The checks that the mount repeats, because the kernel may have used old rights. */

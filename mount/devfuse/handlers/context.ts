@@ -1,3 +1,4 @@
+import { totalLength } from '../../../src/base/bytes.ts';
 import type { FileSystem } from '../../../src/ports/file-system.ts';
 import type { Channel } from '../channel.ts';
 import { type KernelCaches, startKernelCaches } from '../kernel-caches.ts';
@@ -5,7 +6,6 @@ import { validityOf } from '../protocol/attributes.ts';
 import { INIT_FLAG, INIT_FLAG2 } from '../protocol/constants.ts';
 import { type Features, hasAccessLists } from '../protocol/init.ts';
 import { encodeStore } from '../protocol/notices.ts';
-import { bytesOf } from '../protocol/wire.ts';
 import type { HandlerContext } from './handler.ts';
 
 export interface ContextComponents {
@@ -31,6 +31,6 @@ export function startHandlers(
     accessLists: hasAccessLists(features),
     hasCoherentDirectIo: (features.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
     storePages: (ino, content) =>
-      channel.reply([encodeStore(ino, bytesOf(content)), ...content]) === 'delivered',
+      channel.reply([encodeStore(ino, totalLength(content)), ...content]) === 'delivered',
   };
 }

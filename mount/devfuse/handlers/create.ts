@@ -1,4 +1,4 @@
-import { type ErrnoName, FsError } from '../../../src/base/errno.ts';
+import { FsError, hasCode, unless } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import {
   isRegular,
@@ -41,7 +41,7 @@ export const create: Handler = async (request, context) => {
       const created = await context.fileSystem.create(withUmask(ctx, umask), ino, name, mode, flags);
       return await createdReply(request, context, created, flags, { parent: ino, name });
     } catch (error) {
-      if (!hasCode(error, 'EEXIST') || (flags & O_EXCL) !== 0) throw error;
+      if (!hasCode('EEXIST')(error) || (flags & O_EXCL) !== 0) throw error;
       const opened = await openExisting(request, context, message);
       if (opened !== undefined) {
         return await createdReply(request, context, opened, flags, { parent: ino, name });
@@ -68,8 +68,7 @@ async function openExisting(
     const found = await context.fileSystem.lookup(request.ctx, request.ino, name);
     return await openFound(request, context, found, flags, killSuidSgid);
   } catch (error) {
-    if (hasCode(error, 'ENOENT') || hasCode(error, 'ESTALE')) return undefined;
-    throw error;
+    return unless('ENOENT', 'ESTALE')(error);
   }
 }
 
@@ -115,10 +114,6 @@ function mayCertainlyOpen({ uid }: Caller, file: Attr, directory: Attr, flags: n
   // proc_sys_fs(5)).
   if (file.hasAccessAcl || (directory.mode & S_ISVTX) !== 0 || (flags & O_NOATIME) !== 0) return false;
   return (owner & (file.mode >> 3) & file.mode & needed) === needed;
-}
-
-function hasCode(error: unknown, code: ErrnoName): boolean {
-  return error instanceof FsError && error.code === code;
 }
 
 async function createdReply(

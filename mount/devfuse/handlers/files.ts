@@ -1,3 +1,4 @@
+import { totalLength } from '../../../src/base/bytes.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
@@ -27,7 +28,7 @@ import {
   type WriteMessage,
 } from '../protocol/files.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
-import { bytesOf, MalformedRequest } from '../protocol/wire.ts';
+import { MalformedRequest } from '../protocol/wire.ts';
 import { changedRights } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts';
@@ -116,7 +117,7 @@ export const open: Handler = async (request, context) => {
   if (content !== undefined) {
     context.pages.reading(ino, FILE_SIZE_BYTES_MAX);
     context.attributes.filled(ino);
-    context.attributes.shortPages.filling(ino).endsAt(bytesOf(content));
+    context.attributes.shortPages.filling(ino).endsAt(totalLength(content));
   }
   const result = content === undefined ? opened : { ...opened, keepCache: context.storePages(ino, content) };
   return {
@@ -149,13 +150,13 @@ export const read: Handler = async ({ ctx, ino, body }, context) => {
       pending.toldSize = 0;
       data = await fileSystem.read(ctx, ino, handle, offset, size, pins);
     } while (
-      offset + bytesOf(data) < Math.min(pending.end, pending.toldSize) &&
+      offset + totalLength(data) < Math.min(pending.end, pending.toldSize) &&
       ++attempts < READ_ATTEMPTS_MAX
     );
   } finally {
     sizes.answered(ino, pending);
   }
-  const bytes = bytesOf(data);
+  const bytes = totalLength(data);
   if (bytes < size) attributes.endsAt(ino, offset + bytes);
   if (bytes < size && bytes > 0) filled?.endsAt(offset + bytes);
   attributes.leased(ino, () => fileSystem.tryGetattr?.(ino));

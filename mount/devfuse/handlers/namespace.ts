@@ -6,21 +6,18 @@ import { changing } from './validities.ts';
 
 /** Removing and renaming entries; READLINK. */
 
-export const unlink: Handler = async ({ ctx, ino, body }, context) => {
-  const name = decodeName(body);
-  await changing([ino], ctx, context, () => context.fileSystem.unlink(ctx, ino, name));
-  context.races.removed({ parent: ino, name });
-  context.inodes.told({ parent: ino, name }, null);
-  return { message: encodeEmpty() };
-};
+const removal =
+  (call: 'unlink' | 'rmdir'): Handler =>
+  async ({ ctx, ino, body }, context) => {
+    const name = decodeName(body);
+    await changing([ino], ctx, context, () => context.fileSystem[call](ctx, ino, name));
+    context.races.removed({ parent: ino, name });
+    context.inodes.told({ parent: ino, name }, null);
+    return { message: encodeEmpty() };
+  };
 
-export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
-  const name = decodeName(body);
-  await changing([ino], ctx, context, () => context.fileSystem.rmdir(ctx, ino, name));
-  context.races.removed({ parent: ino, name });
-  context.inodes.told({ parent: ino, name }, null);
-  return { message: encodeEmpty() };
-};
+export const unlink = removal('unlink');
+export const rmdir = removal('rmdir');
 
 async function renameAs(request: Request, context: HandlerContext, message: RenameMessage): Promise<Reply> {
   const { ctx, ino, nodeId } = request;

@@ -168,9 +168,3 @@ export class MessageWriter {
     return this;
   }
 }
-
-export function bytesOf(pieces: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (const piece of pieces) bytes += piece.length;
-  return bytes;
-}

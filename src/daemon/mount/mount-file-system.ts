@@ -1,4 +1,4 @@
-import { callerGroups } from '../../../mount/caller-groups.ts';
+import { callerGroups } from '../../../mount/caller-status.ts';
 import type { MountFlags } from '../../../mount/front-end.ts';
 import { honoursPrivileges } from '../../../mount/mount-point.ts';
 import type { IntentLog } from '../../client/state/intent-log.ts';

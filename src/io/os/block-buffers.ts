@@ -1,10 +1,8 @@
-import { createRequire } from 'node:module';
-import type Koffi from 'koffi';
 import { BufferPool, type BufferSource } from '../../base/buffer-pool.ts';
 import { ROOMY_SHARES } from '../../core/memory/shares.ts';
 import { isEnabled } from '../unstable/switches.ts';
 import { ALIGNMENT_BYTES } from './aligned-buffer.ts';
-import { ownFunction } from './own-functions.ts';
+import { loadKoffi, ownFunction } from './own-functions.ts';
 
 /** An idle buffer goes back to the system after one to two times this long. */
 const IDLE_MS = 5_000;
@@ -39,9 +37,8 @@ export function addressOf(view: Uint8Array): number | undefined {
  * keep the memory for as long as the view is used.
  */
 export function viewAt(address: number, length: number): Uint8Array {
-  const koffi = createRequire(import.meta.url)('koffi') as typeof Koffi;
   pointerTo ??= ownFunction('memset', 'void *', () => ['uintptr_t', 'int', 'size_t']);
-  return new Uint8Array(koffi.view(pointerTo?.(address, 0, 0), length));
+  return new Uint8Array(loadKoffi().view(pointerTo?.(address, 0, 0), length));
 }
 
 /** Node.js 20 lacks the method. */

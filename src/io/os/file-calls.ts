@@ -1,7 +1,7 @@
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Instant } from '../../base/instant.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../base/limits.ts';
-import { RENAME_NOREPLACE, SEEK_DATA, SEEK_HOLE } from '../../base/posix.ts';
+import { O_PATH, RENAME_NOREPLACE, SEEK_DATA, SEEK_HOLE } from '../../base/posix.ts';
 import { ownErrno, ownFunction } from './own-functions.ts';
 
 /**
@@ -10,7 +10,6 @@ import { ownErrno, ownFunction } from './own-functions.ts';
  */
 
 /** Values of Linux, the same on every architecture for which koffi has a binary. */
-export const O_PATH = 0o1000_0000;
 const O_CLOEXEC = 0o200_0000;
 const AT_FDCWD = -100;
 const AT_SYMLINK_FOLLOW = 0x400;

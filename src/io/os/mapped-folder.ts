@@ -1,10 +1,9 @@
 import fs from 'node:fs';
-import { createRequire } from 'node:module';
 import path from 'node:path';
-import type Koffi from 'koffi';
 import { MIB } from '../../base/limits.ts';
 import { type SharedMemory, TakeoverError } from '../../ports/shared-memory.ts';
 import { memoryLimit } from './cgroups.ts';
+import { loadKoffi } from './own-functions.ts';
 
 const PROT_READ_WRITE = 0x3;
 const MAP_SHARED = 0x1;
@@ -34,7 +33,7 @@ interface SystemCalls {
 }
 
 function bindSystemCalls(): SystemCalls {
-  const koffi = createRequire(import.meta.url)('koffi') as typeof Koffi;
+  const koffi = loadKoffi();
   const libc = koffi.load(null);
   const fallocate = libc.func('int posix_fallocate(int, long, long)');
   const mmap = libc.func('void *mmap(void *, size_t, int, int, int, long)');

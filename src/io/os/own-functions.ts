@@ -2,7 +2,12 @@ import { createRequire } from 'node:module';
 import type Koffi from 'koffi';
 
 let koffi: typeof Koffi | undefined;
-const loadKoffi = (): typeof Koffi => createRequire(import.meta.url)('koffi') as typeof Koffi;
+
+/** Throws if the optional package koffi, or its binary for this machine, is missing. */
+export function loadKoffi(): typeof Koffi {
+  koffi ??= createRequire(import.meta.url)('koffi') as typeof Koffi;
+  return koffi;
+}
 
 /**
  * Binds a C function of this process, which has those of Node.js and of the C library. Undefined if
@@ -14,8 +19,8 @@ export function ownFunction(
   parameters: (koffi: typeof Koffi) => (string | ReturnType<typeof Koffi.pointer>)[],
 ): ((...values: unknown[]) => unknown) | undefined {
   try {
-    koffi ??= loadKoffi();
-    return koffi.load(null).func(name, result, parameters(koffi));
+    const loaded = loadKoffi();
+    return loaded.load(null).func(name, result, parameters(loaded));
   } catch {
     return undefined;
   }

@@ -1,9 +1,8 @@
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { O_PATH } from '../../base/posix.ts';
 import { ifReadable } from './if-readable.ts';
 
-/** Node.js has no constant for it. Such a descriptor sends no request to its file system. */
-const O_PATH = 0o10000000;
 const PROCESSES_PER_TURN = 256;
 
 /**

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
-import { O_PATH } from '../os/file-calls.ts';
+import { O_PATH } from '../../base/posix.ts';
 import { isEnabled } from './switches.ts';
 
 /** For each number of syscalls(2), the position of the argument with the path. */

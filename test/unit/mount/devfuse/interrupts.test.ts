@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { type CallerSignals, meaningOf, signalsOf } from '../../../../mount/caller-signals.ts';
+import { type CallerSignals, meaningOf, signalsOf } from '../../../../mount/caller-status.ts';
 import { GracefulInterrupts } from '../../../../mount/devfuse/interrupts.ts';
 import { defined } from '../../../../src/base/assert.ts';
 import { threadStatus } from '../../../../src/io/os/thread-status.ts';

@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { readProc } from '../src/io/os/if-readable.ts';
 import { callerStatus, type SignalMasks } from '../src/io/os/thread-status.ts';
 
 /**
@@ -45,3 +46,13 @@ export function signalsOf(thread: number): CallerSignals {
   const meaning = status === undefined ? 'unknown' : meaningOf(status.signals);
   return meaning !== 'fatal' && status?.isExiting === true ? 'exiting' : meaning;
 }
+
+/** The supplementary groups of a thread. A caller that /proc hides has none. */
+export const callerGroups = (thread: number): readonly number[] => callerStatus(thread)?.groups ?? [];
+
+/**
+ * True if the caller is umount(8). The kernel does not announce the unmount of the type fuse. But
+ * given an absolute path, umount(8) first asks for the type with statfs(2), and waits for the
+ * answer.
+ */
+export const isUmountCommand = (pid: number): boolean => pid !== 0 && readProc(`${pid}/comm`) === 'umount\n';
