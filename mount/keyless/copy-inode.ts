@@ -33,16 +33,13 @@ export async function copyContent(from: number, to: number, attr: Attr, signal?:
 }
 
 export function haveSameContent(first: number, second: number, size: number): boolean {
-  const [a, b] = [first, second].map((fd) => {
-    const buffer = Buffer.allocUnsafe(Math.min(size, COMPARE_STEP_BYTES));
-    return (offset: number): Buffer =>
-      buffer.subarray(
-        0,
-        withErrno(() => readSync(fd, buffer, 0, buffer.length, offset)),
-      );
-  });
+  const [a, b] = [0, 1].map(() => Buffer.allocUnsafe(Math.min(size, COMPARE_STEP_BYTES)));
+  const read = (fd: number, buffer: Buffer, offset: number): Buffer => {
+    const length = withErrno(() => readSync(fd, buffer, 0, buffer.length, offset));
+    return buffer.subarray(0, length);
+  };
   for (let offset = 0; offset < size; offset += COMPARE_STEP_BYTES) {
-    if (!a!(offset).equals(b!(offset))) return false;
+    if (!read(first, a!, offset).equals(read(second, b!, offset))) return false;
   }
   return true;
 }

@@ -4,7 +4,7 @@ import type { Random } from '../base/random.ts';
 import { formOf } from '../content/block-form.ts';
 import { withCompressed } from '../content/compressed-block.ts';
 import type { BackupPage, Bundle } from '../gen/ringfs/v1/backup.ts';
-import { BlockLost } from '../ports/block-service.ts';
+import { unlessLost } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { Clock } from '../ports/clock.ts';
 import { BundleWriter } from './bundle-writer.ts';
@@ -51,10 +51,7 @@ export class BlockSender {
     if (this.#sent.has(id) || this.#c.repository.index.has(id)) return;
     this.#sent.add(id);
     await this.#fetches.start(async () => {
-      const block = await fetch().catch((error: unknown) => {
-        if (!(error instanceof BlockLost)) throw error;
-        return undefined;
-      });
+      const block = await fetch().catch(unlessLost);
       if (block === undefined) this.lost.add(id);
       else await this.#bundles.add(id, formOf(block));
     });

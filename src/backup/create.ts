@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES, fromHex } from '../base/bytes.ts';
-import { FsError } from '../base/errno.ts';
+import { unless } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { instantOfMs, msOfInstant } from '../base/instant.ts';
 import { S_IFDIR } from '../base/posix.ts';
@@ -63,15 +63,8 @@ interface Directory {
   readonly subtree: string;
 }
 
-/** Undefined if history does not have the moment. */
-function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
-  return work.catch((error: unknown) => {
-    if (error instanceof FsError && ['ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES'].includes(error.code)) {
-      return undefined;
-    }
-    throw error;
-  });
-}
+/** For `catch`: undefined if history does not have the moment. */
+const unlessGone = unless('ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES');
 
 /** Sets a milestone, so it must follow the reading of the manifests. Throws FsError. */
 export async function originOf(
@@ -102,10 +95,10 @@ export async function createBackup(
     // Entries that are taken over would bring the packs of an untrimmed backup along.
     const whole = await wholeBase(repository, c.trims && last?.trimmed !== true ? undefined : last, signal);
     const sender = new BlockSender({ ...c, repository, lock });
-    const baseMoment = (await unlessGone(snapshots.find('-0s', signal)))?.moment ?? 0;
+    const baseMoment = (await snapshots.find('-0s', signal).catch(unlessGone))?.moment ?? 0;
     const save = async (snapshot: Snapshot): Promise<Created> => {
       const tree = snapshots.open(snapshot);
-      const base = whole && (await unlessGone(baseOf(c, whole, snapshot)));
+      const base = whole && (await baseOf(c, whole, snapshot).catch(unlessGone));
       const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
       // Without `before`, a trimmed backup would read all small files to learn their blocks.
       const before = whole && (base || c.trims) ? await repository.rootOf(whole) : undefined;

@@ -1,11 +1,11 @@
 import { fromBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { bytesOfNames } from '../base/path-bytes.ts';
-import { isDirectory, RENAME_NOREPLACE } from '../base/posix.ts';
+import { isDirectory } from '../base/posix.ts';
 import type { Names } from '../client/files/history/past.ts';
 import { resolve } from '../client/files/resolve.ts';
 import { clientRoot } from '../client/files/tree.ts';
-import { PRIVATE_DIRECTORY } from '../client/tree/builder.ts';
+import { move, PRIVATE_DIRECTORY } from '../client/tree/builder.ts';
 import { entriesOf } from '../client/tree/entries.ts';
 import { OpQueue } from '../client/tree/op-queue.ts';
 import { Staging } from '../client/tree/staging.ts';
@@ -13,7 +13,7 @@ import * as op from '../client/vfs/op.ts';
 import { hashBlock } from '../content/block-hash.ts';
 import { STAGING_PREFIX } from '../core/namespace/versions/staging-name.ts';
 import { BackupEntry, type BackupSums, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
-import type { Attr, Op, Owner } from '../gen/ringfs/v1/namespace.ts';
+import type { Attr, Owner } from '../gen/ringfs/v1/namespace.ts';
 import { BackupError, DamageError } from './backup-error.ts';
 import { BlockRestorer, type BlockRestorerComponents } from './block-restorer.ts';
 import { DamageCheck } from './damage.ts';
@@ -55,9 +55,6 @@ type Target =
   | { readonly parent: Ino; readonly name: Uint8Array }
   /** `built`: the name of the copy, if a killed run has begun to move its entries out. */
   | { readonly directory: Attr; readonly built: Uint8Array | undefined };
-
-const move = (parent: number, name: Uint8Array, newParent: number, newName = name): Op =>
-  op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
 
 /**
  * Builds an entry of a backup in a private directory, and then moves it to a free path, or its

@@ -1,4 +1,4 @@
-import { FsError } from '../base/errno.ts';
+import { hasCode } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular, S_IFDIR } from '../base/posix.ts';
@@ -41,10 +41,8 @@ export interface TreeSaverComponents {
 }
 
 /** A purge has taken the file out of the snapshot since it was listed. */
-const isGap = (error: unknown): boolean =>
-  error instanceof FsError && ['ESTALE', 'ENODATA'].includes(error.code);
-
-const isDenial = (error: unknown): boolean => error instanceof FsError && error.code === 'EACCES';
+const isGap = hasCode('ESTALE', 'ENODATA');
+const isDenial = hasCode('EACCES');
 
 function add(sums: BackupSums, { files, directories, bytes }: BackupSums): void {
   sums.files += files;

@@ -18,7 +18,6 @@ import { ATTR, BLOCK, CHUNK, CLUSTER, COUNTERS, DENTRY } from '../core/namespace
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import type { Row } from '../server/meta/raft/snapshot-stream.ts';
-import type { NewNameOf } from './block-names.ts';
 import { ALL_KEYS, type Workspace } from './workspace.ts';
 
 /** Tables that have not changed. Those of sessions and locks are left out: no client is left. */
@@ -33,6 +32,9 @@ export const UNCHANGED_TABLES: readonly number[] = [
 ];
 
 const LINK_TAG = 1;
+
+/** The new name of a block. Undefined if no server has a good copy. */
+export type NewNameOf = (oldName: Uint8Array) => Promise<Uint8Array | undefined>;
 
 /**
  * Rows of version 2 from rows of version 1. The result depends only on the arguments, so all

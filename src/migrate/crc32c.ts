@@ -1,13 +1,6 @@
 import { Crc32c } from '@aws-sdk/checksums/crc';
 
-/** The checksum of the old release in segments and rows: CRC-32C of all `parts`. */
-async function crc32c(parts: readonly Uint8Array[]): Promise<number> {
-  const sum = new Crc32c();
-  for (const part of parts) sum.update(part);
-  return Buffer.from(await sum.digest()).readUInt32BE();
-}
-
-/** `bytes` without their last four, if these are the checksum of `prefix` and the others. */
+/** `bytes` without their last four, if these are the CRC-32C of `prefix` and the others. */
 export async function withoutChecksum(
   prefix: Uint8Array,
   bytes: Uint8Array,
@@ -16,5 +9,7 @@ export async function withoutChecksum(
   if (length < 0) return undefined;
   const content = bytes.subarray(0, length);
   const stored = new DataView(bytes.buffer, bytes.byteOffset).getUint32(length, true);
-  return stored === (await crc32c([prefix, content])) ? content : undefined;
+  const sum = new Crc32c();
+  for (const part of [prefix, content]) sum.update(part);
+  return stored === Buffer.from(await sum.digest()).readUInt32BE() ? content : undefined;
 }

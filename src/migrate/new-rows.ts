@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
+import { concatBytes } from '../base/bytes.ts';
+import { ScratchWriter } from '../core/namespace/check/scratch.ts';
 import type { KvStore } from '../ports/kv-store.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
-import { joinNames } from './block-names.ts';
-import { convertRows } from './convert-rows.ts';
+import { convertRows, type NewNameOf } from './convert-rows.ts';
 import type { Survey } from './survey.ts';
 import { type VerifiedRows, verifyRows } from './verify-rows.ts';
 import { ALL_KEYS, type Workspace } from './workspace.ts';
@@ -33,6 +34,19 @@ export async function newRows(
     `nothing was changed, because the old data has ${what.join(', and ')}:\n  ${losses.join('\n  ')}`,
     'add the surveys of other servers with --with, or convert all the rest with --accept-loss',
   );
+}
+
+const keyOf = (oldName: Uint8Array): Uint8Array => concatBytes([Uint8Array.of(1), oldName]);
+
+/** Joins the names of the blocks of all servers. */
+async function joinNames(surveys: readonly Survey[], workspace: Workspace): Promise<NewNameOf> {
+  const names = await workspace.newStore();
+  const writer = new ScratchWriter(names);
+  for (const survey of surveys) {
+    await survey.eachName(({ oldName, newName }) => writer.put(keyOf(oldName), newName));
+  }
+  await writer.flush();
+  return (oldName) => names.get(keyOf(oldName));
 }
 
 /** SHA-256 over rows in key order. */

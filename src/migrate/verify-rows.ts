@@ -7,8 +7,7 @@ import { TAG } from '../core/namespace/check/scratch.ts';
 import { blockIdOfKey, readU64, TABLE, tableRange } from '../core/namespace/keys.ts';
 import { ATTR, BLOCK, CHUNK, DENTRY } from '../core/namespace/rows.ts';
 import type { KvStore } from '../ports/kv-store.ts';
-import type { NewNameOf } from './block-names.ts';
-import { UNCHANGED_TABLES } from './convert-rows.ts';
+import { type NewNameOf, UNCHANGED_TABLES } from './convert-rows.ts';
 import type { Workspace } from './workspace.ts';
 
 /** Lines about losses that are shown. */

@@ -6,10 +6,10 @@ import { BlockUploader } from '../client/tree/block-uploader.ts';
 import { extentsByBlock } from '../content/used-ranges.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
-import { BlockLost } from '../ports/block-service.ts';
+import { BlockLost, unlessLost } from '../ports/block-service.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
-import { type Site, unlessLost } from './site.ts';
+import type { Site } from './site.ts';
 
 export interface BlockCopierComponents {
   readonly from: Site;
@@ -77,7 +77,7 @@ export class BlockCopier {
     if (from === to) return true;
     return await this.#inFlight.run(async () => {
       signal.throwIfAborted();
-      return (await unlessLost(to.blocks.getStored(id))) !== undefined;
+      return (await to.blocks.getStored(id).catch(unlessLost)) !== undefined;
     });
   }
 
@@ -86,7 +86,7 @@ export class BlockCopier {
     return this.#inFlight.run(async () => {
       signal.throwIfAborted();
       await bandwidth.take(blockLength, signal, 'end');
-      const block = await unlessLost(from.blocks.getStored(id));
+      const block = await from.blocks.getStored(id).catch(unlessLost);
       if (block === undefined) {
         const [isInUse] = await from.meta.mirror.knownBlocks([blockId], signal);
         if (isInUse !== true) throw new FsError('EAGAIN', `the block ${id} was deleted during the delta`);

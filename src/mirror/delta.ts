@@ -6,7 +6,6 @@ import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import type { RateLimiter } from '../base/rate-limiter.ts';
-import { loadLayouts } from '../client/tree/inode-rows.ts';
 import * as op from '../client/vfs/op.ts';
 import type { DamagedFile } from '../gen/ringfs/v1/mirror.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
@@ -18,7 +17,7 @@ import { Damage } from './damage.ts';
 import { DirectoryMover, type Place } from './directory-mover.ts';
 import { type InodeWriterComponents, setAttributes, writeInode } from './inode-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
-import { type Pair, pairedPages } from './paired-pages.ts';
+import { loadPairs, type Pair, pairedPages } from './paired-pages.ts';
 import type { Site } from './site.ts';
 
 export interface DeltaComponents {
@@ -203,20 +202,10 @@ export class Delta {
   }
 
   async #writeFiles(stale: readonly StaleFile[]): Promise<void> {
-    const { source, target } = this.#io;
     const files = stale.filter(({ wanted }) => this.#takes(wanted));
     const laidOut = files.filter(({ withContent }) => withContent);
     const write = async (): Promise<void> => {
-      await Promise.all([
-        loadLayouts(
-          source,
-          laidOut.map(({ wanted }) => wanted),
-        ),
-        loadLayouts(
-          target,
-          laidOut.flatMap(({ found }) => found ?? []),
-        ),
-      ]);
+      await loadPairs(this.#io, laidOut);
       await Promise.all(files.map(({ wanted, withContent }) => this.#write(wanted, withContent)));
     };
     if (files.length > 0) await this.#files.run(write, files.length);

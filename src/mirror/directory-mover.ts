@@ -1,6 +1,7 @@
 import { FsError } from '../base/errno.ts';
 import { type Ino, ROOT_INO } from '../base/ids.ts';
-import { RENAME_NOREPLACE, S_IFDIR } from '../base/posix.ts';
+import { S_IFDIR } from '../base/posix.ts';
+import { move } from '../client/tree/builder.ts';
 import { entriesOf, PAGE_ENTRIES } from '../client/tree/entries.ts';
 import * as op from '../client/vfs/op.ts';
 import { LINK_COUNT_MAX } from '../core/namespace/limits.ts';
@@ -72,8 +73,8 @@ export class DirectoryMover {
     await this.#c.committer.settled();
   }
 
-  #rename(from: Place, { parent: newParent, name: newName }: Place): void {
-    this.#c.committer.add(op.rename({ ...from, newParent, newName, flags: RENAME_NOREPLACE }));
+  #rename(from: Place, to: Place): void {
+    this.#c.committer.add(move(from.parent, from.name, to.parent, to.name));
   }
 
   async #placeOf(ino: number): Promise<Place> {

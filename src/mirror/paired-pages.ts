@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import { PAGE_ENTRIES, pairedEntries, type TreeEntry } from '../client/tree/entries.ts';
+import { loadLayouts } from '../client/tree/inode-rows.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 
@@ -37,4 +38,10 @@ export async function* pairedPages(
     page = { after: name, pairs: [] };
   }
   if (page.pairs.length > 0) yield page;
+}
+
+/** `loadLayouts` on both sides. */
+export function loadPairs({ source, target }: Trees, pairs: readonly Omit<Pair, 'name'>[]): Promise<unknown> {
+  const side = (name: 'wanted' | 'found'): Attr[] => pairs.flatMap((pair) => pair[name] ?? []);
+  return Promise.all([loadLayouts(source, side('wanted')), loadLayouts(target, side('found'))]);
 }

@@ -1,5 +1,5 @@
 import type { BlockId } from '../base/ids.ts';
-import { BlockLost, type BlockService } from '../ports/block-service.ts';
+import type { BlockService } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { MirrorService } from '../ports/mirror.ts';
@@ -23,14 +23,6 @@ export interface Site {
     getStored(id: BlockId): Promise<HashedBlock>;
     putStored(block: HashedBlock): Promise<void>;
   };
-}
-
-/** Undefined if the cluster has lost the block. Throws FsError if that is not known. */
-export function unlessLost<T>(read: Promise<T>): Promise<T | undefined> {
-  return read.catch((error: unknown) => {
-    if (error instanceof BlockLost) return undefined;
-    throw error;
-  });
 }
 
 /** A state of the two clusters that only an operator can change. */

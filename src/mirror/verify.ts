@@ -5,10 +5,11 @@ import { LruMap } from '../base/lru-map.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
 import { areSameBytes, layoutDifferences, xattrDifferences } from '../client/tree/differences.ts';
-import { chunksOf, loadLayouts } from '../client/tree/inode-rows.ts';
+import { chunksOf } from '../client/tree/inode-rows.ts';
 import { blockOf } from '../content/extents.ts';
 import { isSameKind } from '../core/namespace/mirror/import-inode.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import { unlessLost } from '../ports/block-service.ts';
 import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
 import { COMPARED } from './inode-writer.ts';
 import {
@@ -17,9 +18,9 @@ import {
   DIRECTORIES_IN_FLIGHT_MAX,
   FILES_IN_FLIGHT_MAX,
 } from './limits.ts';
-import { type Pair, pairedPages, type Trees } from './paired-pages.ts';
-import { needsRejoin, relationOf, sidesOf } from './pairing.ts';
-import { MirrorError, type Site, unlessLost } from './site.ts';
+import { loadPairs, type Pair, pairedPages, type Trees } from './paired-pages.ts';
+import { needsRejoin, notEmpty, relationOf, sidesOf } from './pairing.ts';
+import { MirrorError, type Site } from './site.ts';
 
 const LISTED_MAX = 100;
 
@@ -92,17 +93,7 @@ class Comparison {
   async #entries(directory: Uint8Array, ino: number, hasChanged: boolean): Promise<void> {
     for await (const { after, pairs } of pairedPages(this.#trees, ino)) {
       const compare = async (): Promise<void> => {
-        await Promise.all([
-          this.#baseline.expect(ino, after, pairs.length),
-          loadLayouts(
-            this.#trees.source,
-            pairs.flatMap(({ wanted }) => wanted ?? []),
-          ),
-          loadLayouts(
-            this.#trees.target,
-            pairs.flatMap(({ found }) => found ?? []),
-          ),
-        ]);
+        await Promise.all([this.#baseline.expect(ino, after, pairs.length), loadPairs(this.#trees, pairs)]);
         await Promise.all(
           pairs.map((pair) => this.#entry(pathBelow(directory, pair.name), pair, hasChanged)),
         );
@@ -132,7 +123,7 @@ class Comparison {
     ] as const;
     // Either side may have moved small files into another pack.
     for await (const difference of layoutDifferences(source, target, signal)) {
-      const isSame = await unlessLost(areSameBytes(rings, difference.wanted, difference.found));
+      const isSame = await areSameBytes(rings, difference.wanted, difference.found).catch(unlessLost);
       if (isSame !== true) return isSame === false ? 'content' : 'unreadable';
     }
     return 'equal';
@@ -151,7 +142,7 @@ class Comparison {
   #hasBlock(id: BlockId): Promise<boolean> {
     const read = async (): Promise<boolean> => {
       this.#trees.signal?.throwIfAborted();
-      return (await unlessLost(this.#sites[1].blocks.getStored(id))) !== undefined;
+      return (await this.#sites[1].blocks.getStored(id).catch(unlessLost)) !== undefined;
     };
     const has = this.#readable.get(id) ?? this.#reading.run(read);
     this.#readable.set(id, has);
@@ -184,8 +175,26 @@ export async function verify(
   return await compare(source, target, { since: row.source!.moment, readsBlocks }, signal);
 }
 
+/**
+ * The differences that a full delta would remove. Undefined: the target is empty, and would become
+ * a standby. Changes no file and no role. Throws the refusals of a mirror, and FsError.
+ */
+export async function preview(
+  source: Site,
+  target: Site,
+  signal: AbortSignal | undefined,
+  readsBlocks: boolean,
+): Promise<Verdict | undefined> {
+  const [from, to] = await sidesOf(source, target, signal);
+  const relation = relationOf(from, to);
+  if (relation === 'standby') return await compare(source, target, { since: 0, readsBlocks }, signal);
+  if (relation !== 'new') throw needsRejoin(from, to, relation);
+  if ((await target.meta.getattr(ROOT_INO, signal)).size !== 0) throw notEmpty(target);
+  return undefined;
+}
+
 /** Leaves out what the source has changed after the log index `since`, unless that is 0. */
-export async function compare(
+async function compare(
   source: Site,
   target: Site,
   { since, readsBlocks }: { readonly since: number; readonly readsBlocks: boolean },

@@ -59,3 +59,8 @@ export class BlockLost extends FsError {
     this.id = id;
   }
 }
+
+/** For `catch`: undefined if the cluster has lost the block. Other errors are thrown again. */
+export function unlessLost(error: unknown): undefined {
+  if (!(error instanceof BlockLost)) throw error;
+}

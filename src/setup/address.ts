@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
+import { splitAddress } from '../io/http/split-address.ts';
 import { hostNames } from '../io/os/host-names.ts';
 import { readProc } from '../io/os/if-readable.ts';
 import { CliError } from '../text/cli-error.ts';
@@ -62,11 +63,6 @@ export async function thisNetwork(): Promise<Network> {
 
 export const withPort = (host: string, port: number): string =>
   `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-
-export function splitAddress(address: string): { readonly host: string; readonly port: number } {
-  const colon = address.lastIndexOf(':');
-  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) };
-}
 
 /** Connecting a UDP socket sends nothing. It only makes the kernel choose the route. */
 async function sourceFor(server: string): Promise<string> {

@@ -9,6 +9,7 @@ import { IDENTITY_FILE } from '../admin/old-release.ts';
 import { isServerId } from '../base/address.ts';
 import { isWithin } from '../base/is-within.ts';
 import { LockHeld, lockFile } from '../io/folder/lock-file.ts';
+import { splitAddress } from '../io/http/split-address.ts';
 import {
   CONFIG_DIRECTORY_VARIABLE,
   configDirectory,
@@ -18,7 +19,6 @@ import { ownFunction } from '../io/os/own-functions.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import { type DryRunFlags, formatBytes } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
-import { splitAddress } from './address.ts';
 import { listenAddressOf } from './file-texts.ts';
 import { closedAncestorOf } from './installation.ts';
 import { hiddenFolderOf, isLeftFolder, keyFileOf, mountFile, serverFile } from './layout.ts';

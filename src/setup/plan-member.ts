@@ -10,7 +10,7 @@ import {
   serverFile,
 } from './layout.ts';
 import type { MachineView } from './machine-view.ts';
-import { type Plan, planUnitFile, together } from './plan-program.ts';
+import { type Plan, planUnitFile, steps, together } from './plan-program.ts';
 import { type MachineRecord, recordStep, type ServerRecord } from './record.ts';
 import type { FileStep, Step } from './steps.ts';
 
@@ -22,11 +22,6 @@ export interface Running {
   /** `bare`: an empty directory that programs can write to. */
   readonly mountPoint: 'missing' | 'bare' | 'guarded' | 'mounted';
 }
-
-const steps = (...list: readonly (Step | false)[]): Plan => ({
-  steps: list.filter((step) => step !== false),
-  notes: [],
-});
 
 /** Settings belong to the operator from the moment that they exist. */
 const ifMissing = (machine: MachineView, file: Omit<FileStep, 'kind'>): Step | false =>

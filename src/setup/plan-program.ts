@@ -14,26 +14,27 @@ export interface Plan {
   readonly notes: readonly string[];
 }
 
-const NOTHING: Plan = { steps: [], notes: [] };
+export const steps = (...list: readonly (Step | false)[]): Plan => ({
+  steps: list.filter((step) => step !== false),
+  notes: [],
+});
+
 const kept = (file: string): Plan => ({
   steps: [],
   notes: [`kept ${file}, which is not as ringfs writes it`],
 });
-const only = (step: Step): Plan => ({ steps: [step], notes: [] });
 
 export const together = (...plans: readonly Plan[]): Plan => ({
-  steps: plans.flatMap(({ steps }) => steps),
-  notes: plans.flatMap(({ notes }) => notes),
+  steps: plans.flatMap((plan) => plan.steps),
+  notes: plans.flatMap((plan) => plan.notes),
 });
 
 /** A unit or a drop-in. It takes the place of one that an earlier run has written. */
 export function planUnitFile(machine: MachineView, file: string, text: string): Plan {
   const found = machine.entry(file);
-  if (found === undefined) return only({ kind: 'file', path: file, text, mode: 0o644 });
+  if (found === undefined) return steps({ kind: 'file', path: file, text, mode: 0o644 });
   if (found.kind !== 'file' || !isUnedited(found.text)) return kept(file);
-  return found.text === text
-    ? NOTHING
-    : only({ kind: 'file', path: file, text, mode: 0o644, replaces: true });
+  return steps(found.text !== text && { kind: 'file', path: file, text, mode: 0o644, replaces: true });
 }
 
 /** Whether `found` is a link to the command or a helper of some RingFS. */
@@ -43,7 +44,7 @@ const leadsToRingfs = (found: Entry): boolean =>
 /** Throws CliError. */
 function planCommand(machine: MachineView, folder: string, upgrades: boolean): Plan {
   const [found, target] = [machine.entry(COMMAND), `${folder}/ringfs`];
-  const link = only({ kind: 'link', path: COMMAND, target });
+  const link = steps({ kind: 'link', path: COMMAND, target });
   if (found === undefined) return link;
   if (found.kind !== 'link' || !leadsToRingfs(found)) {
     throw new CliError(
@@ -51,7 +52,7 @@ function planCommand(machine: MachineView, folder: string, upgrades: boolean): P
       'move it away, and repeat this command',
     );
   }
-  if (found.real !== undefined && (found.real === target || found.target === target)) return NOTHING;
+  if (found.real !== undefined && (found.real === target || found.target === target)) return steps();
   if (upgrades || found.real === undefined) return link;
   throw new CliError(
     `this machine uses another RingFS, in ${path.dirname(found.real)}`,
@@ -61,10 +62,10 @@ function planCommand(machine: MachineView, folder: string, upgrades: boolean): P
 
 function planHelper(machine: MachineView, helper: string, upgrades: boolean): Plan {
   const found = machine.entry(helper);
-  const link = only({ kind: 'link', path: helper, target: COMMAND });
+  const link = steps({ kind: 'link', path: helper, target: COMMAND });
   if (found === undefined) return link;
   if (found.kind !== 'link' || !leadsToRingfs(found)) return kept(helper);
-  if (found.target === COMMAND) return NOTHING;
+  if (found.target === COMMAND) return steps();
   return upgrades || found.real === undefined ? link : kept(helper);
 }
 
@@ -77,11 +78,11 @@ function planHelper(machine: MachineView, helper: string, upgrades: boolean): Pl
 export function planProgram(machine: MachineView, installation: Installation, upgrades: boolean): Plan {
   const { source, folder, isPackage, searchPath, units } = installation;
   // The link and the units of an earlier archive would hide those of the package.
-  if (isPackage && machine.entry(COMMAND) === undefined) return NOTHING;
+  if (isPackage && machine.entry(COMMAND) === undefined) return steps();
   const copies = folder !== source && machine.entry(folder) === undefined;
   const unitFiles = Object.entries(machine.hasSystemd ? units : {});
   return together(
-    copies ? only({ kind: 'copy', from: source, path: folder }) : NOTHING,
+    steps(copies && { kind: 'copy', from: source, path: folder }),
     planCommand(machine, folder, upgrades),
     ...(isPackage ? [] : HELPERS.map((helper) => planHelper(machine, helper, upgrades))),
     ...unitFiles.map(([name, text]) => planUnitFile(machine, `${UNITS}/${name}`, unitText(text, searchPath))),

@@ -18,6 +18,9 @@ export class VolumeError extends Error {
 export const invalid = (problem: string, advice?: string): VolumeError =>
   new VolumeError('INVALID_ARGUMENT', problem, advice);
 
+export const nameTaken = (problem: string): VolumeError =>
+  new VolumeError('ALREADY_EXISTS', problem, 'choose another name');
+
 export const CHECK_SERVERS = 'check that the RingFS servers run, and that this machine reaches their ports';
 const CHECK_KEY = "put the key of this RingFS cluster into the driver's Secret or key file";
 

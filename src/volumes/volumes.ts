@@ -25,7 +25,7 @@ import {
   writeRecord,
 } from './records.ts';
 import { Trash } from './trash.ts';
-import { invalid, VolumeError } from './volume-error.ts';
+import { invalid, nameTaken, VolumeError } from './volume-error.ts';
 import { VolumeSnapshots } from './volume-snapshots.ts';
 
 export interface Volume extends VolumeRecord {
@@ -137,14 +137,10 @@ export class Volumes {
     if (!(await this.#tree.exists(directory))) await this.#build(request);
     const volume = await this.named(name);
     if (volume === undefined) {
-      throw new VolumeError('ALREADY_EXISTS', `${directory} exists, and is no volume`, 'choose another name');
+      throw nameTaken(`${directory} exists, and is no volume`);
     }
     if (isDeepStrictEqual(volume.options, options)) return volume;
-    throw new VolumeError(
-      'ALREADY_EXISTS',
-      `the volume ${name} exists with other parameters`,
-      'choose another name',
-    );
+    throw nameTaken(`the volume ${name} exists with other parameters`);
   }
 
   async #build(request: VolumeRequest): Promise<void> {

@@ -12,10 +12,9 @@ import {
   withSite,
 } from '../../daemon/mirror/sites.ts';
 import { freeze } from '../../mirror/pairing.ts';
-import { preview } from '../../mirror/preview.ts';
 import { MirrorError } from '../../mirror/site.ts';
 import { promote } from '../../mirror/standby.ts';
-import { type Finding, verify } from '../../mirror/verify.ts';
+import { type Finding, preview, verify } from '../../mirror/verify.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { whenText } from '../../text/local-time.ts';
 import { numbered, report, withRest } from '../../text/output.ts';

@@ -1,5 +1,5 @@
 import { concatBytes } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
+import { FsError, hasCode } from '../../base/errno.ts';
 import { dateOf, type Instant, roundedUp } from '../../base/instant.ts';
 import { CURSOR_LENGTH_MAX } from '../../core/namespace/journal/cursor.ts';
 import { ChangesUpTo, ChangeType, type PathChange } from '../../gen/ringfs/v1/journal.ts';
@@ -129,7 +129,7 @@ export class Changes {
     let upTo: ChangesUpTo = ChangesUpTo.UNSPECIFIED;
     for (let cursor = since ?? now; ; ) {
       const page = await this.#page(watched, { since: cursor, upTo, signal }).catch((thrown: unknown) => {
-        if (!follow || !(thrown instanceof FsError) || thrown.code !== 'ETIMEDOUT') throw thrown;
+        if (!follow || !hasCode('ETIMEDOUT')(thrown)) throw thrown;
       });
       if (page === undefined) continue;
       for (const change of page.changes) {
@@ -154,8 +154,7 @@ export class Changes {
     try {
       await resolve(this.#tree, treePath(path), { followLast: true, names }, signal);
     } catch (thrown) {
-      const isMissing = thrown instanceof FsError && (thrown.code === 'ENOENT' || thrown.code === 'ENOTDIR');
-      if (!isMissing) failedAt(path, signal)(thrown);
+      if (!hasCode('ENOENT', 'ENOTDIR')(thrown)) failedAt(path, signal)(thrown);
     }
     return { path, names };
   }

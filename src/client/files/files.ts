@@ -135,8 +135,7 @@ export class Files {
     path: FilePath,
     options: CallOptions & { readonly followLinks?: boolean } = {},
   ): Promise<Files> {
-    const directory = await this.#find(path, true, options.signal);
-    if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
+    const directory = await this.#directory(path, options.signal);
     const followLinks = options.followLinks ?? this.#tree.followLinks ?? true;
     return new Files({ ...this.#tree, root: directory.ino as Ino, followLinks }, this.#caller);
   }
@@ -157,11 +156,13 @@ export class Files {
     path: FilePath,
     options: CallOptions & { readonly followLinks?: boolean } = {},
   ): Promise<FileInfo> {
-    return infoOf(await this.#find(path, options.followLinks ?? true, options.signal));
+    return infoOf(await attrAt(this.#tree, path, options.followLinks ?? true, options.signal));
   }
 
-  async #find(path: FilePath, followLast: boolean, signal: AbortSignal | undefined): Promise<Attr> {
-    return await attrAt(this.#tree, path, followLast, signal);
+  async #directory(path: FilePath, signal: AbortSignal | undefined): Promise<Attr> {
+    const directory = await attrAt(this.#tree, path, true, signal);
+    if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
+    return directory;
   }
 
   /** The place of a name that may not exist yet. */
@@ -180,8 +181,7 @@ export class Files {
 
   async *#listPath(path: FilePath, options: ListOptions): Listing {
     const { signal } = options;
-    const directory = await this.#find(path, true, signal);
-    if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
+    const directory = await this.#directory(path, signal);
     try {
       yield* this.#list(directory.ino, rootedPath(path), options, bytesOf(options.after));
     } catch (thrown) {
@@ -385,7 +385,7 @@ export class Files {
     options: Omit<WriteFileOptions, 'ifVersion'> = {},
   ): Promise<FileInfo> {
     for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
-      const old = await this.#readVersion(path, options);
+      const old = await this.#readVersion(path, options).catch(unless('ENOENT'));
       try {
         const content = await change(old?.content);
         return await this.write(path, content, { ...options, ifVersion: old?.version ?? null });
@@ -399,17 +399,12 @@ export class Files {
   async #readVersion(
     path: FilePath,
     options: CallOptions,
-  ): Promise<{ readonly content: Uint8Array; readonly version: string } | undefined> {
-    try {
-      await using file = await this.open(path, options);
-      const before = await file.attributes();
-      const content = concatBytes(await file.read(0, before.size));
-      // A change during the read makes the write fail, since the version is the older one.
-      return { content, version: versionOf(before) };
-    } catch (thrown) {
-      if (thrown instanceof FsError && thrown.code === 'ENOENT') return undefined;
-      throw thrown;
-    }
+  ): Promise<{ readonly content: Uint8Array; readonly version: string }> {
+    await using file = await this.open(path, options);
+    const before = await file.attributes();
+    const content = concatBytes(await file.read(0, before.size));
+    // A change during the read makes the write fail, since the version is the older one.
+    return { content, version: versionOf(before) };
   }
 
   /** With `parents`, also creates missing parent directories, and accepts an existing directory. */
@@ -479,7 +474,7 @@ export class Files {
 
   /** Gives an existing file another name (link(2)). */
   async link(existing: FilePath, path: FilePath, options: CallOptions = {}): Promise<void> {
-    const { ino } = await this.#find(existing, false, options.signal);
+    const { ino } = await attrAt(this.#tree, existing, false, options.signal);
     const { entry } = await this.#place(path, options.signal);
     await this.#tree.files
       .link(this.#ctx(options), ino as Ino, entry.parent, entry.name)

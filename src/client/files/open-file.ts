@@ -1,5 +1,5 @@
 import { concatBytes, toBinary } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
+import { FsError, hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { Pins } from '../../base/pins.ts';
 import { O_ACCMODE, O_RDONLY, O_WRONLY } from '../../base/posix.ts';
@@ -180,8 +180,7 @@ export class OpenFile {
         await this.#copyHeld(source, held);
         return held.attr;
       } catch (thrown) {
-        const isChanged = thrown instanceof FsError && thrown.code === 'EAGAIN';
-        if (!isChanged || tries === REPLACE_TRIES_MAX) throw thrown;
+        if (!hasCode('EAGAIN')(thrown) || tries === REPLACE_TRIES_MAX) throw thrown;
       }
       await this.truncate(0);
     }

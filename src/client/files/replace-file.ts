@@ -1,4 +1,4 @@
-import { FsError, unless } from '../../base/errno.ts';
+import { FsError, hasCode, unless } from '../../base/errno.ts';
 import { isDirectory, isRegular, O_EXCL } from '../../base/posix.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -147,8 +147,8 @@ async function atPlace<T>(
     try {
       return await work(place);
     } catch (thrown) {
-      const removed = thrown instanceof FsError && (thrown.code === 'ENOENT' || thrown.code === 'ESTALE');
-      if (!removed || findPlace === undefined || tries === REPLACE_TRIES_MAX) throw thrown;
+      const isRemoved = hasCode('ENOENT', 'ESTALE')(thrown);
+      if (!isRemoved || findPlace === undefined || tries === REPLACE_TRIES_MAX) throw thrown;
       place = await findPlace();
     }
   }
@@ -204,14 +204,10 @@ async function putInPlace(
       const isChecked = check !== undefined || tries < RIGHTS_TRIES_MAX;
       return { attr: await successor.replace({ parent, name }, old, isChecked), created: false };
     } catch (thrown) {
-      if (!isOvertaken(thrown, old !== undefined)) throw thrown;
+      // Another client has created, removed or changed the file since the lookup.
+      const isOvertaken = old ? hasCode('ENOENT', 'EAGAIN', 'ESTALE', 'ENODATA') : hasCode('EEXIST');
+      if (!isOvertaken(thrown)) throw thrown;
     }
   }
   throw new FsError('EAGAIN', 'other clients keep changing this file');
-}
-
-/** True if another client has created, removed or changed the file since the lookup. */
-function isOvertaken(thrown: unknown, existed: boolean): boolean {
-  if (!(thrown instanceof FsError)) return false;
-  return existed ? ['ENOENT', 'EAGAIN', 'ESTALE', 'ENODATA'].includes(thrown.code) : thrown.code === 'EEXIST';
 }

@@ -1,4 +1,5 @@
-import { FsError } from '../../base/errno.ts';
+import { retrying } from '../../base/async.ts';
+import { FsError, hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isSymlink } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -146,19 +147,12 @@ export async function directoryAt(
  * Runs `work`, which resolves a caller's path. It runs again after ESTALE: an inode was removed
  * after its lookup, and the path may lead to another one now. Errors name the path.
  */
-export async function atPath<T>(
+export function atPath<T>(
   path: FilePath,
   signal: AbortSignal | undefined,
   work: () => Promise<T>,
 ): Promise<T> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await work();
-    } catch (thrown) {
-      const isRemoved = thrown instanceof FsError && thrown.code === 'ESTALE';
-      if (!isRemoved || tries === REPLACE_TRIES_MAX) failedAt(path, signal)(thrown);
-    }
-  }
+  return retrying(REPLACE_TRIES_MAX, hasCode('ESTALE'), work).catch(failedAt(path, signal));
 }
 
 /** Runs `work` on what a caller's path leads to, as `atPath` does. */
@@ -168,11 +162,10 @@ export function withAttrAt<T>(
   { followLast, signal }: { readonly followLast: boolean; readonly signal: AbortSignal | undefined },
   work: (attr: Attr) => T | Promise<T>,
 ): Promise<T> {
-  return atPath(
-    path,
-    signal,
-    async () => await work((await find(tree, treePath(path), { followLast }, signal)).attr),
-  );
+  return atPath(path, signal, async () => {
+    const { attr } = await find(tree, treePath(path), { followLast }, signal);
+    return await work(attr);
+  });
 }
 
 /** The attributes of what a caller's path leads to. Errors name the path. */

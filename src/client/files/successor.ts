@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, equalBytes, toBinary } from '../../base/bytes.ts';
-import { asFsError, unless } from '../../base/errno.ts';
+import { hasCode, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isRegular, withoutSuidSgid } from '../../base/posix.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
@@ -22,7 +22,7 @@ interface Changes {
 
 const LIST = toBinary(ACL_ACCESS_NAME);
 
-const isRefusal = (thrown: unknown): boolean => ['EACCES', 'EPERM'].includes(asFsError(thrown).code);
+const isRefusal = hasCode('EACCES', 'EPERM');
 
 /**
  * A complete unnamed file whose content replaces that of another file. Rights, attributes and links

@@ -1,4 +1,4 @@
-import { isDirectory, isRegular, isSymlink, S_IFDIR } from '../../base/posix.ts';
+import { isDirectory, isRegular, isSymlink, RENAME_NOREPLACE, S_IFDIR } from '../../base/posix.ts';
 import { endOf } from '../../core/namespace/extents.ts';
 import { isContentRecord, recordOfCopy } from '../../core/namespace/paths/content-record.ts';
 import type { Attr, Extent, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
@@ -17,6 +17,10 @@ export interface Copy {
   /** The end of the extents that it has so far. */
   end: number;
 }
+
+/** A rename that replaces nothing. */
+export const move = (parent: number, name: Uint8Array, newParent: number, newName = name): Op =>
+  op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
 
 /** Gives an inode the times of `attr`. */
 export const withTimes = (ino: number, attr: Attr, mode?: number): Op =>

@@ -1,12 +1,12 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { RENAME_NOREPLACE, S_IFDIR } from '../../base/posix.ts';
+import { S_IFDIR } from '../../base/posix.ts';
 import { ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
 import * as op from '../vfs/op.ts';
-import { PRIVATE_DIRECTORY } from './builder.ts';
+import { move, PRIVATE_DIRECTORY } from './builder.ts';
 import { entriesOf } from './entries.ts';
 import { type NewInode, OpQueue } from './op-queue.ts';
 
@@ -53,13 +53,18 @@ export class Staging {
     // A commit is not interrupted, because its outcome would be unknown.
     const commit: MetaService['commit'] = async (ops) => {
       signal?.throwIfAborted();
-      return await present.commit(ops, { uid: own.uid, login: own.login }).catch((error: unknown) => {
+      return await this.commit(ops).catch((error: unknown) => {
         throw error instanceof BlocksMissing
           ? new FsError('ESTALE', 'that past was deleted meanwhile')
           : error;
       });
     };
     this.queue = queue ?? new OpQueue(commit, { worksAhead: true });
+  }
+
+  /** Commits at once, as the owner of the directory. */
+  commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
+    return this.#present.commit(ops, { uid: this.#own.uid, login: this.#own.login });
   }
 
   /** Makes the directory at the first call. It hands down neither a group nor an access list. */
@@ -76,7 +81,7 @@ export class Staging {
 
   /** Moves a finished copy to its place. It replaces nothing. */
   moveOut(name: Uint8Array, newParent: number): Op {
-    return op.rename({ parent: this.#made!.ino, name, newParent, newName: name, flags: RENAME_NOREPLACE });
+    return move(this.#made!.ino, name, newParent);
   }
 
   /** Removes the directory, which must be empty by then. */
@@ -99,7 +104,7 @@ export class Staging {
   async discard(): Promise<void> {
     await this.queue.idle();
     const present = this.#present;
-    const queue = new OpQueue((ops) => present.commit(ops, { uid: this.#own.uid, login: this.#own.login }));
+    const queue = new OpQueue((ops) => this.commit(ops));
     const remove = async (parent: number, name: Uint8Array, ino: number): Promise<void> => {
       for await (const entry of entriesOf({ tree: present, ino })) {
         if (entry.type === S_IFDIR) await remove(ino, entry.name, entry.ino);

@@ -4,7 +4,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { noVolume } from '../layout.ts';
 import { parseOptions } from '../options.ts';
 import type { VolumeClient } from '../volume-client.ts';
-import { asVolumeError, invalid, VolumeError } from '../volume-error.ts';
+import { asVolumeError, invalid, nameTaken } from '../volume-error.ts';
 import type { VolumeSnapshot } from '../volume-snapshots.ts';
 import type { Volume, VolumeRequest, Volumes } from '../volumes.ts';
 import { featuresOf } from './identity.ts';
@@ -89,11 +89,7 @@ export class CsiController implements UnaryHandlers<csi.ControllerService> {
     return await this.#change('created a volume', wanted.name, async (volumes) => {
       const volume = await volumes.create(wanted);
       if (isWithin(volume.bytes, request.size)) return volumeEntry(volume, request.origin);
-      throw new VolumeError(
-        'ALREADY_EXISTS',
-        `the volume ${wanted.name} exists with another size`,
-        'choose another name',
-      );
+      throw nameTaken(`the volume ${wanted.name} exists with another size`);
     });
   }
 
@@ -140,11 +136,7 @@ export class CsiController implements UnaryHandlers<csi.ControllerService> {
       const old = await volumes.snapshots.named(name);
       if (old?.volumeHandle === volumeId) return snapshotEntry(old);
       if (old !== undefined) {
-        throw new VolumeError(
-          'ALREADY_EXISTS',
-          `${name} is a snapshot of another volume`,
-          'choose another name',
-        );
+        throw nameTaken(`${name} is a snapshot of another volume`);
       }
       const volume = await volumes.get(volumeId);
       return snapshotEntry(await volumes.snapshots.create(name, volume, volume.bytes ?? 0));

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import * as z from 'zod';
 import { ifReadable } from '../../io/os/if-readable.ts';
 import { listenPrivately } from '../../io/os/unix-socket.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { SocketServer } from '../processes/serving.ts';
 import { asVolumeError, invalid } from '../volume-error.ts';
 import type { DockerCalls, DockerRequest } from './docker-volumes.ts';
 
@@ -30,39 +31,25 @@ function send(response: ServerResponse, status: number, body: object): void {
 }
 
 /** Serves a Docker engine on a Unix socket. */
-export class PluginServer {
-  readonly #server: Server;
-  readonly #calls: DockerCalls;
-  readonly #logger: Logger;
-
-  constructor(calls: DockerCalls, logger: Logger) {
-    this.#calls = calls;
-    this.#logger = logger;
-    this.#server = createServer((request, response) => void this.#answer(request, response));
-  }
-
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+export function pluginServer(calls: DockerCalls, logger: Logger): SocketServer {
+  const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { url = '' } = request;
-    const call = this.#calls.get(url);
+    const call = calls.get(url);
     if (call === undefined) return send(response, 404, { Err: `${url} is no call of a volume plugin` });
     try {
       send(response, 200, await call(await readRequest(request)));
     } catch (thrown) {
       const { code, message } = asVolumeError(thrown);
-      if (code !== 'NOT_FOUND') this.#logger.warn({ call: url }, message);
+      if (code !== 'NOT_FOUND') logger.warn({ call: url }, message);
       // Docker takes every error of Get for "no such volume", and would make a local volume of that
       // name. Only a broken connection tells it that the plugin does not know.
       if (url === '/VolumeDriver.Get' && code !== 'NOT_FOUND') response.destroy();
       else send(response, 500, { Err: message });
     }
-  }
-
-  listen(file: string): Promise<void> {
-    return listenPrivately(file, () => once(this.#server.listen(file), 'listening'));
-  }
-
-  close(): void {
-    this.#server.close();
-    this.#server.closeAllConnections();
-  }
+  };
+  const server = createServer((request, response) => void answer(request, response));
+  return {
+    listen: (file) => listenPrivately(file, () => once(server.listen(file), 'listening')),
+    close: () => server.close().closeAllConnections(),
+  };
 }

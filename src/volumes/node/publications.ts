@@ -1,12 +1,12 @@
 /** What the mount's pod and the plugin's pod know of each other's work. */
 import { closeSync, openSync } from 'node:fs';
 import { loadDescriptorCalls } from '../../../mount/descriptor-calls.ts';
-import { findMount, readMounts } from '../../../mount/mount-point.ts';
+import { findMount, otherMountsOf } from '../../../mount/mount-point.ts';
 
 /** Whether a pod has a volume from the mount, or is getting one. */
 export async function hasPublications(mountPoint: string): Promise<boolean> {
   const own = await findMount(mountPoint);
-  return (await readMounts()).some((each) => each.device === own?.device && each.mountPoint !== mountPoint);
+  return own !== undefined && (await otherMountsOf(own)).length > 0;
 }
 
 /**

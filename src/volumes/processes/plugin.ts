@@ -2,7 +2,7 @@ import path from 'node:path';
 import { describeMount, directoryOf } from '../../../mount/local-mounts.ts';
 import { notifyReady, ownService } from '../../daemon/mount/systemd.ts';
 import { dockerCalls } from '../docker/docker-volumes.ts';
-import { PluginServer } from '../docker/plugin-server.ts';
+import { pluginServer } from '../docker/plugin-server.ts';
 import { NodeMount } from '../node/node-mount.ts';
 import { VolumeClient } from '../volume-client.ts';
 import { driverLogger, mountPointOf, serving } from './serving.ts';
@@ -27,7 +27,7 @@ export async function runPlugin(
       root: path.join(directoryOf(entry, told), root),
     };
   });
-  using _server = await serving(new PluginServer(dockerCalls(client, mount, logger), logger), socket);
+  using _server = await serving(pluginServer(dockerCalls(client, mount, logger), logger), socket);
   using _sweeper = client.sweeping(logger);
   if (ownService() !== undefined) await notifyReady();
   await stopped;

@@ -5,7 +5,7 @@ import { ifReadable } from '../../io/os/if-readable.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../../text/cli-error.ts';
 
-interface SocketServer {
+export interface SocketServer {
   listen(file: string): Promise<void>;
   close(): void;
 }

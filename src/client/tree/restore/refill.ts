@@ -1,13 +1,13 @@
-import { forEachLimited } from '../../../base/async.ts';
+import { forEachLimited, retrying } from '../../../base/async.ts';
 import { equalBytes } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { asFsError, hasCode } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
+import { S_IFDIR } from '../../../base/posix.ts';
 import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { KeptDirectories } from '../../../ports/path-settings.ts';
 import * as op from '../../vfs/op.ts';
-import { withTimes } from '../builder.ts';
+import { move, withTimes } from '../builder.ts';
 import { pairedEntries } from '../entries.ts';
 import type { NewInode } from '../op-queue.ts';
 import type { StagingName } from '../staging.ts';
@@ -38,9 +38,6 @@ interface Sides {
   readonly copy: Attr;
   readonly aside: number;
 }
-
-const move = (parent: number, name: Uint8Array, newParent: number): Op =>
-  op.rename({ parent, name, newParent, newName: name, flags: RENAME_NOREPLACE });
 
 /**
  * Replaces a tree name by name, so that some of its directories keep their inodes. It deletes
@@ -98,21 +95,15 @@ export class Refill {
     }
   }
 
-  async #exchange({ kept, copy, aside }: Sides, name: Uint8Array, hasNew: boolean): Promise<void> {
-    for (let tries = 1; ; tries++) {
+  #exchange({ kept, copy, aside }: Sides, name: Uint8Array, hasNew: boolean): Promise<void> {
+    return retrying(TRIES_MAX, hasCode('ENOENT', 'EEXIST'), async () => {
       const hasOld = (await this.#c.present.lookup(kept.ino as Ino, name)) !== undefined;
       const ops = [
         ...(hasOld ? [move(kept.ino, name, aside)] : []),
         ...(hasNew ? [move(copy.ino, name, kept.ino)] : []),
       ];
-      try {
-        if (ops.length > 0) await this.#commit(...ops);
-        return;
-      } catch (error) {
-        const { code } = asFsError(error);
-        if (tries === TRIES_MAX || (code !== 'ENOENT' && code !== 'EEXIST')) throw error;
-      }
-    }
+      if (ops.length > 0) await this.#commit(...ops);
+    });
   }
 
   /** An access list that stays the same is not written, because that would close the past. */

@@ -1,12 +1,12 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { fileType, isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
+import { fileType, isDirectory } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
-import * as op from '../../vfs/op.ts';
+import { move } from '../builder.ts';
 import { entriesOf, type TreeEntry } from '../entries.ts';
 import { makePrivateDirectory, Staging, type StagingName } from '../staging.ts';
 import { mayCopy, mayFill } from './own-rights.ts';
@@ -99,10 +99,7 @@ export async function restore(
         const { ino: top, parent: inside } = await finishedCopy(components, staging, name);
         await components.beforePlacing({ top, staging: inside });
       }
-      await present.commit([staging.moveOut(name, parent), ...staging.removal()], {
-        uid: stagingName.uid,
-        login: stagingName.login,
-      });
+      await staging.commit([staging.moveOut(name, parent), ...staging.removal()]);
     }
   });
   await present.durable();
@@ -168,7 +165,6 @@ async function replace(
   { parent, name, aside, outside }: RestoreTarget & { readonly aside: Uint8Array },
   owner: StagingName,
 ): Promise<void> {
-  const { uid, login } = owner;
   const { present, squash, signal, onTree, lenient, person } = components;
   const copy = await finishedCopy(components, staging, name);
   const old = await present.lookup(parent, name, signal);
@@ -193,16 +189,12 @@ async function replace(
       await beforePlacing?.({ top: copy.ino, aside: replaced, staging: (await staging.directory()).ino });
     }
     const newParent = outside === undefined ? parent : RELATIVE_INO_MAX;
-    const clearing = op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
-    await present.commit([...shelter, clearing, staging.moveOut(name, parent), ...staging.removal()], {
-      uid,
-      login,
-    });
+    const clearing = move(parent, name, newParent, newName);
+    await staging.commit([...shelter, clearing, staging.moveOut(name, parent), ...staging.removal()]);
     return;
   }
   await requireOwnership(components, old, kept);
-  const home =
-    outside === undefined ? parent : (await present.commit(shelter, { uid, login })).results[0]!.ino;
+  const home = outside === undefined ? parent : (await staging.commit(shelter)).results[0]!.ino;
   const refill = new Refill({
     present,
     kept,
