@@ -8,7 +8,7 @@ import { ProgressBar } from '../text/progress-bar.ts';
 import { warn } from '../text/terminal-text.ts';
 import type { ClusterClient } from './cluster-client.ts';
 import type { ClusterFlags } from './discovery/find-servers.ts';
-import { modeName, type NodeMode } from './health/node-mode.ts';
+import { modeName, type NodeMode } from './health/server-report.ts';
 
 const LOOK_TIMEOUT_MS = 3_000;
 /** Long, because the leader asks all other nodes about all blocks of a node that is removed. */

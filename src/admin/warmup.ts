@@ -19,13 +19,6 @@ import { contactError } from './no-servers.ts';
 const BLOCKS_AT_A_TIME = 8;
 const TIMEOUT_MS = 30_000;
 
-interface Warmed {
-  readonly cache: ServedCache;
-  readonly files: number;
-  /** Bytes. */
-  readonly total: number;
-}
-
 interface FoundFile {
   readonly ino: Ino;
   readonly size: number;
@@ -34,9 +27,9 @@ interface FoundFile {
 /**
  * Reads the content of files into the cache of their mount. This process has its own connection to
  * the cluster and shares only the folder of the cache, so the memory of the mount and of the kernel
- * keeps what programs use. Throws CliError.
+ * keeps what programs use. `total` counts bytes. Throws CliError.
  */
-export async function warmUp(paths: readonly string[], bar: ProgressBar): Promise<Warmed> {
+export async function warmUp(paths: readonly string[], bar: ProgressBar) {
   const cache = await cacheOf(paths);
   const files: FoundFile[] = [];
   useKeys(cache.key, 'admin', administratorName());

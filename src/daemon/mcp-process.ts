@@ -49,7 +49,10 @@ export async function runMcp(addresses: readonly string[] | undefined, flags: Mc
     flags.scenarios === true
       ? new StartedCluster(path.resolve(flags.data ?? DEFAULT_DATA), new SystemTimers())
       : undefined;
-  await using tree = await connected(targets.map(({ address }) => address));
+  const servers = targets.map(({ address }) => address);
+  await using tree = await connect({ servers, keyFile: keyFileInUse() }).catch((error: unknown) => {
+    throw error instanceof NoServersError ? contactError(error) : error;
+  });
   const files = await below(tree, flags.root);
   const { version } = readManifest();
   const cluster = (): Promise<unknown> => clusterReport(targets);
@@ -74,15 +77,6 @@ function listenerOptionsOf(flags: McpFlags): McpListenerOptions | undefined {
   if (address !== undefined) return { address, token, localUsers: localUsers ?? [], certificate };
   if ((certificate ?? localUsers ?? flags.insecure) === undefined) return undefined;
   throw usageError('--listen is missing', 'name an address, or leave the options of HTTP out');
-}
-
-async function connected(servers: readonly string[]): Promise<RingFs> {
-  try {
-    return await connect({ servers, keyFile: keyFileInUse() });
-  } catch (error) {
-    if (!(error instanceof NoServersError)) throw error;
-    throw contactError(error);
-  }
 }
 
 async function below(tree: RingFs, root: string): Promise<Files> {

@@ -2,7 +2,7 @@ import { forEachLimited } from '../../base/async.ts';
 import { toHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { BLOCK_IDS_PER_CALL_MAX, VERIFY_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
+import { BLOCK_IDS_PER_CALL_MAX, MIB, VERIFY_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import type { RingCache } from '../../client/blocks/ring-cache.ts';
 import { Deadline } from '../../client/deadline.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
@@ -11,12 +11,14 @@ import { CopyState } from '../../gen/ringfs/v1/block.ts';
 import { FormState } from '../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import {
-  FSCK_CALL_BYTES_MAX,
-  FSCK_CALL_TIMEOUT_MS,
-  FSCK_FORM_CALLS_MAX,
-  FSCK_LOOKUP_TIMEOUT_MS,
-} from './limits.ts';
+
+/** Bytes that a node reads for one call. A slow disk takes a second or two. */
+const CALL_BYTES_MAX = 64 * MIB;
+/** To heal one block, a node may have to ask all others. */
+const CALL_TIMEOUT_MS = 120_000;
+const LOOKUP_TIMEOUT_MS = 10_000;
+/** Calls about the forms of blocks that are under way at a time. */
+const FORM_CALLS_MAX = 4;
 
 /** A block that a file refers to. */
 export interface ReferencedBlock {
@@ -112,7 +114,7 @@ export class Census {
     const found: (FormFinding | undefined)[] = blocks.map(() => 'unavailable');
     const groups = new Map<string, number[]>();
     for (const [at, each] of owners.entries()) getOrInsert(groups, each.join(), () => []).push(at);
-    await forEachLimited([...groups.values()], FSCK_FORM_CALLS_MAX, async (group) => {
+    await forEachLimited([...groups.values()], FORM_CALLS_MAX, async (group) => {
       while (group.length > 0) {
         const part = group.splice(0, FORM_QUESTIONS_MAX);
         const value = {
@@ -124,7 +126,7 @@ export class Census {
         for (const address of owners[part[0]!]!) {
           const call = { $case: 'tier', value: { body: { $case: 'check', value } } } as const;
           const reply = await this.#components.pool
-            .call(address, call, { silenceMs: FSCK_CALL_TIMEOUT_MS })
+            .call(address, call, { silenceMs: CALL_TIMEOUT_MS })
             .catch(() => undefined);
           if (reply?.$case !== 'tier' || reply.value.states.length !== part.length) continue;
           for (const [k, at] of part.entries()) found[at] = FORM_FINDINGS.get(reply.value.states[k]!);
@@ -158,7 +160,7 @@ export class Census {
 
   /** Addresses of the nodes that should have a copy. Throws if the ring cannot be reached. */
   owners(id: Uint8Array): Promise<readonly string[]> {
-    const deadline = new Deadline(this.#components.timers, FSCK_LOOKUP_TIMEOUT_MS, 'the lookup of a block');
+    const deadline = new Deadline(this.#components.timers, LOOKUP_TIMEOUT_MS, 'the lookup of a block');
     return this.#components.ring.owners(toHex(id) as BlockId, id, deadline);
   }
 
@@ -184,7 +186,7 @@ export class Census {
       let bytes = share[from]!.block.length;
       while (end < share.length && end - from < idsMax) {
         bytes += share[end]!.block.length;
-        if (question !== 'presence' && bytes > FSCK_CALL_BYTES_MAX) break;
+        if (question !== 'presence' && bytes > CALL_BYTES_MAX) break;
         end++;
       }
       const ids = share.slice(from, end).map(({ block }) => block.id);
@@ -199,7 +201,7 @@ export class Census {
         ? { $case: 'has' as const, value: { blockIds: ids } }
         : { $case: 'verify' as const, value: { blockIds: ids, heal: question === 'heal' } };
     try {
-      const reply = await pool.call(address, body, { silenceMs: FSCK_CALL_TIMEOUT_MS });
+      const reply = await pool.call(address, body, { silenceMs: CALL_TIMEOUT_MS });
       if (reply.$case === 'has' && reply.value.present.length === ids.length) {
         return reply.value.present.map((there) => (there ? 'good' : 'missing'));
       }

@@ -1,6 +1,6 @@
 import { TaskGroup } from '../../base/async.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX } from '../../base/limits.ts';
+import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX, MIB } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
 import { holdsByBlock } from '../../core/namespace/check/content.ts';
 import type { Finding } from '../../core/namespace/check/finding.ts';
@@ -10,7 +10,6 @@ import { type KeyRange, readU32 } from '../../core/namespace/keys.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { BlockFinding, Census, CopyFinding, Question, ReferencedBlock } from './census.ts';
 import { DamageBook, type DamagedBlock, type Verdict } from './damage.ts';
-import { FSCK_LANES_MAX, FSCK_PAGE_BLOCKS, FSCK_PAGE_BYTES } from './limits.ts';
 
 export interface FsckComponents {
   /** The metadata as of one index. */
@@ -71,6 +70,11 @@ export interface FsckResult {
 }
 
 const ID_BYTES = 32;
+/** Blocks that are checked at a time, and their bytes if they are read. */
+const PAGE_BLOCKS = 4096;
+const PAGE_BYTES = 512 * MIB;
+/** Pages that are checked at a time, in a large ring. */
+const LANES_MAX = 256;
 
 /**
  * Checks the metadata and every copy of every block in use. Memory use does not grow with their
@@ -135,7 +139,7 @@ export class Fsck {
    */
   async #checkBlocks(total: number): Promise<void> {
     const { sorted, census, onProgress } = this.#components;
-    const lanes = Math.min(FSCK_LANES_MAX, Math.ceil(census.nodeCount / this.#options.replicas) || 1);
+    const lanes = Math.min(LANES_MAX, Math.ceil(census.nodeCount / this.#options.replicas) || 1);
     const bound = (lane: number): number => Math.floor((256 * lane) / lanes);
     const checks = new TaskGroup(lanes);
     const check = async (lane: number): Promise<void> => {
@@ -288,7 +292,7 @@ async function* pages<T extends ReferencedBlock>(
   for await (const block of blocks) {
     page.push(block);
     bytes += block.length;
-    if (page.length < FSCK_PAGE_BLOCKS && (!read || bytes < FSCK_PAGE_BYTES)) continue;
+    if (page.length < PAGE_BLOCKS && (!read || bytes < PAGE_BYTES)) continue;
     yield page;
     page = [];
     bytes = 0;

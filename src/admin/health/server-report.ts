@@ -13,10 +13,9 @@ import type {
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { LastBackup } from '../../gen/ringfs/v1/last_backups.ts';
-import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import { BlockNodeMode, type ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
 import { type MirrorReport, mirrorReport } from './mirror-report.ts';
-import { modeName, type NodeMode } from './node-mode.ts';
 import { type TierReport, tierReports } from './tier-report.ts';
 
 /** What a report of the cluster says of one server, and of the leader's registry of block nodes. */
@@ -199,3 +198,12 @@ function scrubOf(scrub: ScrubStatus): object {
 /** What the block nodes do for tiers. */
 export const tierWorkOf = (servers: readonly ServerReport[]): TierWork[] =>
   servers.flatMap(({ ring }) => ring?.tierWork ?? []);
+
+export type NodeMode = 'active' | 'draining' | 'drained' | 'removed';
+
+/** For operators. `drained`: the node has reported that all its blocks are handed over. */
+export function modeName(mode: BlockNodeMode | undefined, drained: boolean): NodeMode {
+  if (mode === BlockNodeMode.REMOVED) return 'removed';
+  if (mode !== BlockNodeMode.DRAINING) return 'active';
+  return drained ? 'drained' : 'draining';
+}

@@ -3,7 +3,7 @@ import type { Member } from '../../admin/cluster-client.ts';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { Fsck } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
-import { type OpenCensus, openCensus } from '../../admin/open-census.ts';
+import { openCensus } from '../../admin/open-census.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
 import { copyDump } from '../../daemon/maintenance/dump-file.ts';
 import { withKv, withScratch } from '../../daemon/maintenance/scratch.ts';
@@ -21,7 +21,7 @@ import { FSCK_STATUS, outcomeOf, reportJson, reportText, showProgress } from './
 
 /** Checks files and blocks of a running cluster. Throws CliError, also if it finds damage. */
 export async function runFsck(flags: FsckFlags): Promise<void> {
-  const bar = new ProgressBar();
+  using bar = new ProgressBar();
   let outcome: ReturnType<typeof outcomeOf>;
   try {
     outcome = await withAdvice(() =>
@@ -37,8 +37,6 @@ export async function runFsck(flags: FsckFlags): Promise<void> {
     if (error instanceof CliError && error.exitCode === 2) throw error;
     const hint = error instanceof CliError ? error.hint : 'see: ringfs status';
     throw new CliError(`not checked: ${(error as Error).message}`, hint, FSCK_STATUS.notChecked);
-  } finally {
-    bar.end();
   }
   if (outcome !== undefined) throw new CliError(outcome.message, outcome.hint, outcome.status);
 }
@@ -63,15 +61,13 @@ async function check(
   const { leader, members } = metadataReplicas.some(isWrong) ? await membersOf(flags) : first;
   const { clusterId, index } = await copyDump(fetchDump(leader.address), stores.rows);
   const logger = createLogger({ level: 'error', format: 'auto' });
-  const parts = { timers, random: jitterRandom(), logger };
   const addresses = [leader, ...members.filter((member) => member !== leader)].map(({ address }) => address);
   const observer = new MetaObserver(
-    { connector: metaConnector(), ...parts },
+    { connector: metaConnector(), timers, random: jitterRandom(), logger },
     { addresses, name: 'ringfs fsck', clusterId },
   );
-  let open: OpenCensus | undefined;
   try {
-    open = await openCensus(parts, { name: 'ringfs fsck', clusterId }, () => observer.topology());
+    using open = await openCensus({ name: 'ringfs fsck', clusterId }, () => observer.topology());
     const { census, replicas, names } = open;
     const options = { replicas, verify: flags.fast !== true, repair: flags.repair === true };
     const fsck = new Fsck(
@@ -91,7 +87,6 @@ async function check(
     return outcomeOf(report);
   } finally {
     observer.close();
-    open?.close();
   }
 }
 

@@ -12,14 +12,12 @@ import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
-import type { Logger } from '../../ports/logger.ts';
 import type { GarbageGrace } from '../../server/meta/grace/garbage-grace.ts';
 import { keepDroppingKeys } from '../../server/meta/invitations/content-keys.ts';
 import { leasesFor } from '../../server/meta/limits.ts';
 import { Dumps, dumpOf } from '../../server/meta/maintenance/dumps.ts';
 import { MetaServer } from '../../server/meta/meta-server.ts';
 import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
-import type { Failpoint } from '../../server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
 import type { RaftReplicaComponents } from '../../server/meta/raft/replica-parts.ts';
 import { VoterKeeper } from '../../server/meta/voters/voter-keeper.ts';
@@ -91,6 +89,8 @@ export class MetaRole {
       // The next start finds out whether the files are gone for good.
       onLost: (reason) => replica?.diskFailed(reason),
     });
+    const { failpoint: spec } = options;
+    if (spec !== undefined) logger.warn(spec, 'RINGFS_FAILPOINT is set: this process will kill itself');
     replica = new RaftReplica(
       {
         timers,
@@ -101,7 +101,7 @@ export class MetaRole {
         nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
         onFailed,
         ...(!firstStart.restarts && { beforeTakingPart: () => firstStart.record(initialMembers) }),
-        ...failpoint(options, logger, () => replica?.isLeader() === true),
+        ...(spec && { failpoint: failpointOf(spec, () => replica?.isLeader() === true, die) }),
       },
       {
         id: serverId,
@@ -199,15 +199,7 @@ export class MetaRole {
   }
 }
 
-function failpoint(
-  { failpoint: spec }: ServerOptions,
-  logger: Logger,
-  isLeader: () => boolean,
-): { readonly failpoint?: Failpoint } {
-  if (spec === undefined) return {};
-  logger.warn(spec, 'RINGFS_FAILPOINT is set: this process will kill itself');
-  return { failpoint: failpointOf(spec, isLeader, () => process.kill(process.pid, 'SIGKILL')) };
-}
+const die = (): void => void process.kill(process.pid, 'SIGKILL');
 
 /**
  * The history that a new cluster keeps. A grace period below the default asks for the space of

@@ -65,7 +65,7 @@ export async function withPlace<T>(
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
   const { store, folder } = storeAt(place, flags);
-  const bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
+  using bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   const reason = new Stopped();
   try {
     const key = processKeys()?.contentKey;
@@ -80,7 +80,6 @@ export async function withPlace<T>(
     if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);
     throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
   } finally {
-    bar.end();
     store.close();
   }
 }

@@ -4,8 +4,6 @@ import { type OpenCensus, openCensus } from '../../../admin/open-census.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
-import { createLogger } from '../../../io/log/pino-logger.ts';
-import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { formatBytes, JsonList, numbered, table, write } from '../../../text/output.ts';
 import type { InfoFlags } from '../../definitions/files.ts';
 import { extentsOf } from './cluster-files.ts';
@@ -43,27 +41,19 @@ interface ShownExtent {
 /** Shows what the cluster knows of files: attributes, extents, blocks, and where the copies are. */
 export async function runInfo(paths: readonly string[], flags: InfoFlags): Promise<void> {
   await withFiles(flags, async ({ files, client }) => {
-    const components = {
-      timers: new SystemTimers(),
-      logger: createLogger({ level: 'error', format: 'auto' }),
-    };
     const self = { name: 'ringfs info', clusterId: client.clusterId };
-    const open = await openCensus(components, self, () => client.meta.topology());
+    using open = await openCensus(self, () => client.meta.topology());
     const list = flags.json === true ? new JsonList() : undefined;
-    try {
-      await forEachPath(paths, async (path) => {
-        const file = await files.stat(path);
-        const extents =
-          file.type === 'file'
-            ? await locate(await extentsOf(client, file), open, client.rights === undefined)
-            : [];
-        if (list === undefined) await write(infoText(path, file, extents, open.replicas, flags.all === true));
-        else await list.add({ ...fileJson(treePathText(path), file), replicas: open.replicas, extents });
-      });
-      await list?.end();
-    } finally {
-      open.close();
-    }
+    await forEachPath(paths, async (path) => {
+      const file = await files.stat(path);
+      const extents =
+        file.type === 'file'
+          ? await locate(await extentsOf(client, file), open, client.rights === undefined)
+          : [];
+      if (list === undefined) await write(infoText(path, file, extents, open.replicas, flags.all === true));
+      else await list.add({ ...fileJson(treePathText(path), file), replicas: open.replicas, extents });
+    });
+    await list?.end();
   });
 }
 

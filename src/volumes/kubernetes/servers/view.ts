@@ -1,5 +1,5 @@
 import type { ClusterReport, ServerReport } from '../../../admin/health/cluster-report.ts';
-import type { NodeMode } from '../../../admin/health/node-mode.ts';
+import type { NodeMode } from '../../../admin/health/server-report.ts';
 import { isCopying } from '../../../admin/health/survival.ts';
 import { followerProblem } from '../../../admin/health/voters.ts';
 import { REPLICAS_DEFAULT } from '../../../base/limits.ts';
