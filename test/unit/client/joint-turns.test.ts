@@ -48,9 +48,8 @@ async function partAhead(mounts: number, latencyMs: number, job: (job: Job) => P
 }
 
 const PROGRAMS: Record<string, (job: Job) => Promise<void>> = {
-  'deliver to a maildir': async ({ client, change, todo, done, name }) => {
+  'deliver to a maildir without a sync': async ({ client, change, todo, done, name }) => {
     const file = await change(mkfile(todo, name));
-    await client.durable();
     await client.lookup(todo, bytes(name));
     await change(link(file, done, name));
     await change(unlink(todo, name));

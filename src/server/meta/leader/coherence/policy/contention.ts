@@ -215,6 +215,8 @@ export class Contention {
           .flatMap((ino) => this.#units.peek(ino) ?? [])
           .filter(({ lastSlice }) => lastSlice === session),
       );
+    } else {
+      for (const ino of this.#lastSlicesOf(session)) guardOf(this.#units.peek(ino)!).committedOutside();
     }
     const charges = new Map<ThrashingGuard, number>();
     const blocked = new Set<ThrashingGuard>();

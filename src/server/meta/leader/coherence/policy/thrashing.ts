@@ -46,6 +46,11 @@ export class ThrashingGuard {
     this.#counts = noCounts();
   }
 
+  /** The holder has changed a unit that it lacks. That change, and no sync, has sent its batch. */
+  committedOutside(): void {
+    this.#syncsInSlice = 0;
+  }
+
   /** Forgets slices that have lacked a unit. It works once per judgement. */
   restart(): void {
     if (this.#mayRestart) this.#counts = noCounts();
