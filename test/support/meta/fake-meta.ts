@@ -1,5 +1,6 @@
 import { defined } from '../../../src/base/assert.ts';
 import { ERRNO } from '../../../src/base/errno.ts';
+import { LEVEL_MIN } from '../../../src/core/namespace/level.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import {
   type Attr,
@@ -154,6 +155,7 @@ export class FakeMeta {
             sessionTtlMs: 30_000,
             leaseTtlMs: 800,
             replicas: 3,
+            cluster: { identity: 'i1', epoch: '', level: LEVEL_MIN, index: 0 },
           },
         };
       }

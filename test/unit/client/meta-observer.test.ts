@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
 import { MetaObserver } from '../../../src/client/meta/meta-observer.ts';
+import { LEVEL_MIN } from '../../../src/core/namespace/level.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BodyOf, RpcAcceptor } from '../../../src/ports/rpc.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
@@ -23,6 +24,7 @@ const WELCOME: Reply = {
     sessionTtlMs: 0,
     leaseTtlMs: 0,
     replicas: 3,
+    cluster: { identity: 'i', epoch: '', level: LEVEL_MIN, index: 0 },
   },
 };
 const notLeader = (leaderAddress: string): Reply => ({
