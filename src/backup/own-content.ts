@@ -64,8 +64,9 @@ export class OwnContent {
       let run: Run | undefined;
       for (const extent of extents.sort((a, b) => a.blockOffset - b.blockOffset)) {
         const { blockOffset: offset, length } = extent;
-        if (run === undefined || offset > run.offset + run.length + GAP_BYTES_MAX)
+        if (run === undefined || offset > run.offset + run.length + GAP_BYTES_MAX) {
           run = { id, offset, length };
+        }
         run.length = Math.max(run.length, offset + length - run.offset);
         this.#runs.set(extent, run);
       }
