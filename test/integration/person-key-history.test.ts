@@ -41,6 +41,13 @@ describe('the past with the key of a person', () => {
     );
   });
 
+  it('clones nothing if she may not read a file, and names no flag that clone lacks', async () => {
+    await site.ok('mkdir', '/mine');
+    await site.ok('chown', '4001:4001', '/mine');
+    await fails(/\/open\/his\n.*a clone is made only whole/, ...asAnn('clone', '/open', '/mine/copy'));
+    assert.equal(await succeeds(...asAnn('ls', '/mine')), '');
+  });
+
   it('gives her with --at only what she could read then', async () => {
     await site.ok('rm', '/open/hers', '/open/his');
     assert.equal(await succeeds(...asAnn('cat', '/hers', '--at', 'shown')), '/open/hers');

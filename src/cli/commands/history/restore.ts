@@ -2,7 +2,7 @@ import type { FileFlags } from '../../../admin/file-session.ts';
 import type { CopyingOptions, Restored } from '../../../client/files/history/restoring.ts';
 import type { OmissionReason } from '../../../client/tree/restore/omissions.ts';
 import type { RestoreSums } from '../../../client/tree/restore/past-copy.ts';
-import { gapsText } from '../../../client/tree/restore/survey.ts';
+import { GapsError, gapsText } from '../../../client/tree/restore/survey.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { didOrWould, formatBytes, numbered, report, withRest } from '../../../text/output.ts';
@@ -10,7 +10,7 @@ import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../../text/until-signal.ts';
 import type { CloneFlags, RestoreFlags, UndeleteFlags } from '../../definitions/history.ts';
-import { gapLines, quoted, seeHistory, withHistory, withKeyedHistory } from './session.ts';
+import { gapLines, gapsError, quoted, seeHistory, withHistory, withKeyedHistory } from './session.ts';
 
 /** The commands that copy: restore, undelete and clone. */
 
@@ -91,7 +91,10 @@ export async function runClone(source: string, target: string, flags: CloneFlags
         lenient: flags.lenient,
         dryRun: flags.dryRun,
       }),
-    );
+    ).catch((error: unknown) => {
+      const advice = 'a clone is made only whole; clone a part without these files';
+      throw error instanceof GapsError ? gapsError(error, undefined, advice) : error;
+    });
     reportCopy(flags, done, `${didOrWould(flags, 'cloned', 'clone')} to ${done.to}: ${sumsText(done)}`);
     for (const client of done.silentClients ?? []) {
       warn(printable(`${client} did not answer, so the clone may lack its last changes`));

@@ -96,11 +96,12 @@ function explained(error: unknown, hints: Hints, isKeyless = false): unknown {
     : new CliError(message, hints[error.code]);
 }
 
+const SKIP_MISSING = 'choose another time, or leave them out with --skip-missing';
+
 /** `hint` is for a copy whose only file is missing. */
-export function gapsError(error: GapsError, hint?: string): CliError {
+export function gapsError(error: GapsError, hint?: string, advice = SKIP_MISSING): CliError {
   const message = messageOf(error);
   if (error.gaps.paths[0] === error.path) return new CliError(message, hint);
-  const advice = 'choose another time, or leave them out with --skip-missing';
   return new CliError([`${message}:`, ...gapLines(error.gaps)].join('\n  '), advice);
 }
 
