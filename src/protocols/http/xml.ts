@@ -1,5 +1,4 @@
 import { SaxesParser } from 'saxes';
-import { decodeText } from '../../base/text-file.ts';
 
 /** The XML of WebDAV and S3. */
 
@@ -36,11 +35,8 @@ export const textIn = ({ children }: XmlElement): string =>
   children.filter((child) => typeof child === 'string').join('');
 
 /** The root element. Throws an Error with the cause. */
-export function parseXml(bytes: Uint8Array, { depthMax, nodesMax, checkName }: XmlLimits): XmlElement {
-  const text = decodeText(bytes, { fatal: true });
-  // Only XML 1.1 has references to control characters, which the keys of S3 need. But it refuses
-  // these characters, or takes them for line ends, which would turn one key into another.
-  const version = /[\x7f-\x9f\u2028]/.test(text) ? '1.0' : '1.1';
+export function parseXml(text: string, limits: XmlLimits, version: '1.0' | '1.1' = '1.0'): XmlElement {
+  const { depthMax, nodesMax, checkName } = limits;
   const parser = new SaxesParser({ xmlns: true, forceXMLVersion: true, defaultXMLVersion: version });
   /** The children of the document, and of each element that is open. */
   const open: (XmlElement | string)[][] = [[]];

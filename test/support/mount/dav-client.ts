@@ -24,7 +24,7 @@ export const setBody = (properties: string): string =>
 /** The resources of a multi-status answer, by their `href`. */
 export function multistatus({ status, body }: Answer): Map<string, Described> {
   assert.equal(status, 207, String(body));
-  const responses = elementsOf(parseXml(body, { depthMax: 64, nodesMax: Infinity })).map(
+  const responses = elementsOf(parseXml(body.toString(), { depthMax: 64, nodesMax: Infinity })).map(
     (response): [string, Described] => {
       const properties = elementsOf(response).flatMap((propstat) =>
         elementsOf(childOf(propstat, 'prop')).map((element) => {

@@ -1,3 +1,4 @@
+import { decodeText } from '../../../base/text-file.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import { GatewayError } from '../errors.ts';
 import { bytesUpTo, checkedBody } from '../upload.ts';
@@ -79,7 +80,7 @@ export async function readXml(request: HttpRequest, root: string): Promise<XmlEl
   if (bytes.length === 0) return undefined;
   let element: XmlElement;
   try {
-    element = parseXml(bytes, LIMITS);
+    element = parseXml(decodeText(bytes, { fatal: true }), LIMITS);
   } catch (error) {
     const reason = (error as Error).message.slice(0, 200);
     throw new GatewayError('BAD_REQUEST', `the XML of the body is refused: ${reason}`);

@@ -126,6 +126,8 @@ describe('bad requests of WebDAV', () => {
       'a long name': find(`<${'n'.repeat(50_000)}/>`),
       'an unknown prefix': find('<x:a/>'),
       'an empty namespace': find('<x:a xmlns:x=""/>'),
+      'an empty namespace that is not used': find('<a xmlns:x=""/>'),
+      'a reference to a control character': find('<a>&#1;</a>'),
       'a prefix of the prototype': find('<__proto__:a/>'),
       'a name that begins with a digit': find('<x:1 xmlns:x="x"/>'),
       'a repeated attribute': find('<a xmlns:x="n" xmlns:y="n" x:b="" y:b=""/>'),

@@ -217,6 +217,8 @@ test('each way to write a key in XML deletes that key and no other', async () =>
     'Icon\r': 'Icon&#xD;',
     'a\nb\x01': 'a&#10;b&#1;',
     '😀\u0085': '&#x1F600;&#133;',
+    'raw\x01\x7f\u0085\u2028': 'raw\x01\x7f\u0085\u2028',
+    'section\x01\u0085<': '<![CDATA[section\x01\u0085<]]>',
     '&lt;': '&amp;lt;',
     '&#34;': '&#38;#34;',
     '<&amp;': '<![CDATA[<&amp;]]>',
