@@ -205,7 +205,8 @@ describe('snapshots of a real cluster', () => {
     assert.deepEqual(stored(), [true, true, true]);
     // The reaper asks the library in this process too, so the event loop must run.
     const purge = `${process.execPath} ${RINGFS_MAIN} purge /s/keys --yes --wait --data ${cluster.data}`;
-    assert.match(await shAsync(purge), /3 versions of 3 files.*gaps: keys/s);
+    // A moment between the creation of a file and its write keeps one more version, which is empty.
+    assert.match(await shAsync(purge), /[3-6] versions of 3 files, 301\.8 KiB.*gaps: keys/s);
     assert.deepEqual(stored(), [false, false, false]);
     assert.throws(() => readFileSync(cluster.path('s/.snapshots/keys/keys/0')), { code: 'ENODATA' });
     assert.deepEqual(readFileSync(cluster.path('s/.snapshots/keys/7')), others[7]);
