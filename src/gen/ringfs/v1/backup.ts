@@ -5,7 +5,9 @@
 // source: ringfs/v1/backup.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { Milestone } from "./descent.ts";
 import { Attr, Extent, Time } from "./namespace.ts";
 
@@ -120,7 +122,7 @@ function createBaseBackupManifest(): BackupManifest {
     identity: "",
     epoch: "",
     baseMoment: 0,
-    page: new Uint8Array(0),
+    page: EMPTY_BYTES,
     sums: undefined,
     indexes: [],
     orderMs: 0,
@@ -134,7 +136,7 @@ function createBaseBackupManifest(): BackupManifest {
 }
 
 export const BackupManifest: MessageFns<BackupManifest> = {
-  encode(message: BackupManifest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupManifest, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -186,8 +188,8 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupManifest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupManifest {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -220,7 +222,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.root = longToNumber(reader.uint64());
+            message.root = reader.uint64();
             continue;
           }
           case 4: {
@@ -244,7 +246,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.baseMoment = longToNumber(reader.uint64());
+            message.baseMoment = reader.uint64();
             continue;
           }
           case 7: {
@@ -276,7 +278,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.orderMs = longToNumber(reader.uint64());
+            message.orderMs = reader.uint64();
             continue;
           }
           case 11: {
@@ -284,7 +286,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.omittedFiles = longToNumber(reader.uint64());
+            message.omittedFiles = reader.uint64();
             continue;
           }
           case 12: {
@@ -292,7 +294,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.unreadableFiles = longToNumber(reader.uint64());
+            message.unreadableFiles = reader.uint64();
             continue;
           }
           case 13: {
@@ -345,7 +347,7 @@ function createBaseBackupSums(): BackupSums {
 }
 
 export const BackupSums: MessageFns<BackupSums> = {
-  encode(message: BackupSums, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupSums, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.files !== 0) {
       writer.uint32(8).uint64(message.files);
     }
@@ -358,8 +360,8 @@ export const BackupSums: MessageFns<BackupSums> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupSums {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupSums {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -376,7 +378,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.files = longToNumber(reader.uint64());
+            message.files = reader.uint64();
             continue;
           }
           case 2: {
@@ -384,7 +386,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.directories = longToNumber(reader.uint64());
+            message.directories = reader.uint64();
             continue;
           }
           case 3: {
@@ -392,7 +394,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
+            message.bytes = reader.uint64();
             continue;
           }
         }
@@ -413,7 +415,7 @@ function createBaseBackupPage(): BackupPage {
 }
 
 export const BackupPage: MessageFns<BackupPage> = {
-  encode(message: BackupPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupPage, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.entries) {
       BackupEntry.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -426,8 +428,8 @@ export const BackupPage: MessageFns<BackupPage> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupPage {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupPage {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -477,11 +479,11 @@ export const BackupPage: MessageFns<BackupPage> = {
 };
 
 function createBaseBackupEntry(): BackupEntry {
-  return { name: new Uint8Array(0), attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
+  return { name: EMPTY_BYTES, attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
 }
 
 export const BackupEntry: MessageFns<BackupEntry> = {
-  encode(message: BackupEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupEntry, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.name.length !== 0) {
       writer.uint32(10).bytes(message.name);
     }
@@ -503,8 +505,8 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupEntry {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupEntry {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -582,15 +584,15 @@ function createBaseOmittedPaths(): OmittedPaths {
 }
 
 export const OmittedPaths: MessageFns<OmittedPaths> = {
-  encode(message: OmittedPaths, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: OmittedPaths, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.paths) {
       writer.uint32(10).string(v!);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): OmittedPaths {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): OmittedPaths {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -624,11 +626,11 @@ export const OmittedPaths: MessageFns<OmittedPaths> = {
 };
 
 function createBaseBackupXattr(): BackupXattr {
-  return { name: new Uint8Array(0), value: new Uint8Array(0) };
+  return { name: EMPTY_BYTES, value: EMPTY_BYTES };
 }
 
 export const BackupXattr: MessageFns<BackupXattr> = {
-  encode(message: BackupXattr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupXattr, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.name.length !== 0) {
       writer.uint32(10).bytes(message.name);
     }
@@ -638,8 +640,8 @@ export const BackupXattr: MessageFns<BackupXattr> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupXattr {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupXattr {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -685,7 +687,7 @@ function createBaseBackupIndex(): BackupIndex {
 }
 
 export const BackupIndex: MessageFns<BackupIndex> = {
-  encode(message: BackupIndex, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BackupIndex, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.bundles) {
       Bundle.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -698,8 +700,8 @@ export const BackupIndex: MessageFns<BackupIndex> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BackupIndex {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BackupIndex {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -753,7 +755,7 @@ function createBaseBundle(): Bundle {
 }
 
 export const Bundle: MessageFns<Bundle> = {
-  encode(message: Bundle, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Bundle, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -766,8 +768,8 @@ export const Bundle: MessageFns<Bundle> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Bundle {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Bundle {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -817,11 +819,11 @@ export const Bundle: MessageFns<Bundle> = {
 };
 
 function createBaseBundledBlock(): BundledBlock {
-  return { id: new Uint8Array(0), offset: 0, size: 0 };
+  return { id: EMPTY_BYTES, offset: 0, size: 0 };
 }
 
 export const BundledBlock: MessageFns<BundledBlock> = {
-  encode(message: BundledBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BundledBlock, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.id.length !== 0) {
       writer.uint32(10).bytes(message.id);
     }
@@ -834,8 +836,8 @@ export const BundledBlock: MessageFns<BundledBlock> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BundledBlock {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BundledBlock {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -884,18 +886,7 @@ export const BundledBlock: MessageFns<BundledBlock> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,9 @@
 // source: ringfs/v1/block.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { BlockNodeMode, DrainProgress } from "./namespace.ts";
 import { FragmentsReply, FragmentsRequest, TierCall, TierCallReply, TierWork } from "./tiers.ts";
 
@@ -543,7 +545,7 @@ function createBaseBlockRequest(): BlockRequest {
 }
 
 export const BlockRequest: MessageFns<BlockRequest> = {
-  encode(message: BlockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockRequest, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -597,8 +599,8 @@ export const BlockRequest: MessageFns<BlockRequest> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockRequest {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -615,7 +617,7 @@ export const BlockRequest: MessageFns<BlockRequest> = {
               break;
             }
 
-            message.id = longToNumber(reader.uint64());
+            message.id = reader.uint64();
             continue;
           }
           case 50: {
@@ -623,7 +625,7 @@ export const BlockRequest: MessageFns<BlockRequest> = {
               break;
             }
 
-            message.cancel = longToNumber(reader.uint64());
+            message.cancel = reader.uint64();
             continue;
           }
           case 2: {
@@ -756,7 +758,7 @@ function createBaseBlockReply(): BlockReply {
 }
 
 export const BlockReply: MessageFns<BlockReply> = {
-  encode(message: BlockReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -813,8 +815,8 @@ export const BlockReply: MessageFns<BlockReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -831,7 +833,7 @@ export const BlockReply: MessageFns<BlockReply> = {
               break;
             }
 
-            message.id = longToNumber(reader.uint64());
+            message.id = reader.uint64();
             continue;
           }
           case 50: {
@@ -980,7 +982,7 @@ function createBaseBlockError(): BlockError {
 }
 
 export const BlockError: MessageFns<BlockError> = {
-  encode(message: BlockError, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockError, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.code !== 0) {
       writer.uint32(8).int32(message.code);
     }
@@ -990,8 +992,8 @@ export const BlockError: MessageFns<BlockError> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockError {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockError {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1037,7 +1039,7 @@ function createBaseBlockHello(): BlockHello {
 }
 
 export const BlockHello: MessageFns<BlockHello> = {
-  encode(message: BlockHello, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockHello, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1050,8 +1052,8 @@ export const BlockHello: MessageFns<BlockHello> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockHello {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockHello {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1105,7 +1107,7 @@ function createBaseNodeOrigin(): NodeOrigin {
 }
 
 export const NodeOrigin: MessageFns<NodeOrigin> = {
-  encode(message: NodeOrigin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NodeOrigin, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -1118,8 +1120,8 @@ export const NodeOrigin: MessageFns<NodeOrigin> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): NodeOrigin {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): NodeOrigin {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1173,7 +1175,7 @@ function createBaseBlockHelloReply(): BlockHelloReply {
 }
 
 export const BlockHelloReply: MessageFns<BlockHelloReply> = {
-  encode(message: BlockHelloReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockHelloReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1192,8 +1194,8 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockHelloReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockHelloReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1259,11 +1261,11 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
 };
 
 function createBaseStoreFiles(): StoreFiles {
-  return { directory: "", storeId: new Uint8Array(0) };
+  return { directory: "", storeId: EMPTY_BYTES };
 }
 
 export const StoreFiles: MessageFns<StoreFiles> = {
-  encode(message: StoreFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: StoreFiles, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.directory !== "") {
       writer.uint32(10).string(message.directory);
     }
@@ -1273,8 +1275,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): StoreFiles {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): StoreFiles {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1317,8 +1319,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
 
 function createBasePutBlock(): PutBlock {
   return {
-    blockId: new Uint8Array(0),
-    data: new Uint8Array(0),
+    blockId: EMPTY_BYTES,
+    data: EMPTY_BYTES,
     replicate: false,
     uploadedAt: undefined,
     length: undefined,
@@ -1328,7 +1330,7 @@ function createBasePutBlock(): PutBlock {
 }
 
 export const PutBlock: MessageFns<PutBlock> = {
-  encode(message: PutBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PutBlock, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1353,8 +1355,8 @@ export const PutBlock: MessageFns<PutBlock> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PutBlock {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PutBlock {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1395,7 +1397,7 @@ export const PutBlock: MessageFns<PutBlock> = {
               break;
             }
 
-            message.uploadedAt = longToNumber(reader.uint64());
+            message.uploadedAt = reader.uint64();
             continue;
           }
           case 5: {
@@ -1440,7 +1442,7 @@ function createBasePutReply(): PutReply {
 }
 
 export const PutReply: MessageFns<PutReply> = {
-  encode(message: PutReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PutReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.durableCopies !== 0) {
       writer.uint32(8).uint32(message.durableCopies);
     }
@@ -1450,8 +1452,8 @@ export const PutReply: MessageFns<PutReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PutReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PutReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1494,7 +1496,7 @@ export const PutReply: MessageFns<PutReply> = {
 
 function createBaseGetBlock(): GetBlock {
   return {
-    blockId: new Uint8Array(0),
+    blockId: EMPTY_BYTES,
     withUploadedAt: undefined,
     leaves: undefined,
     compressed: undefined,
@@ -1505,7 +1507,7 @@ function createBaseGetBlock(): GetBlock {
 }
 
 export const GetBlock: MessageFns<GetBlock> = {
-  encode(message: GetBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetBlock, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1530,8 +1532,8 @@ export const GetBlock: MessageFns<GetBlock> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): GetBlock {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): GetBlock {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1617,7 +1619,7 @@ function createBaseLeafRange(): LeafRange {
 }
 
 export const LeafRange: MessageFns<LeafRange> = {
-  encode(message: LeafRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LeafRange, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.first !== 0) {
       writer.uint32(8).uint32(message.first);
     }
@@ -1630,8 +1632,8 @@ export const LeafRange: MessageFns<LeafRange> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LeafRange {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LeafRange {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1681,11 +1683,11 @@ export const LeafRange: MessageFns<LeafRange> = {
 };
 
 function createBaseGetReply(): GetReply {
-  return { data: new Uint8Array(0), uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
+  return { data: EMPTY_BYTES, uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
 }
 
 export const GetReply: MessageFns<GetReply> = {
-  encode(message: GetReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GetReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.data.length !== 0) {
       writer.uint32(10).bytes(message.data);
     }
@@ -1704,8 +1706,8 @@ export const GetReply: MessageFns<GetReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): GetReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): GetReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1730,7 +1732,7 @@ export const GetReply: MessageFns<GetReply> = {
               break;
             }
 
-            message.uploadedAt = longToNumber(reader.uint64());
+            message.uploadedAt = reader.uint64();
             continue;
           }
           case 3: {
@@ -1775,7 +1777,7 @@ function createBaseBlockPlace(): BlockPlace {
 }
 
 export const BlockPlace: MessageFns<BlockPlace> = {
-  encode(message: BlockPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockPlace, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.segment !== 0) {
       writer.uint32(8).uint32(message.segment);
     }
@@ -1791,8 +1793,8 @@ export const BlockPlace: MessageFns<BlockPlace> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockPlace {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockPlace {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1854,15 +1856,15 @@ function createBaseLocateBlocks(): LocateBlocks {
 }
 
 export const LocateBlocks: MessageFns<LocateBlocks> = {
-  encode(message: LocateBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LocateBlocks, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LocateBlocks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LocateBlocks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1900,15 +1902,15 @@ function createBaseLocateReply(): LocateReply {
 }
 
 export const LocateReply: MessageFns<LocateReply> = {
-  encode(message: LocateReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LocateReply, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.copies) {
       LocatedCopy.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LocateReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LocateReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1946,7 +1948,7 @@ function createBaseLocatedCopy(): LocatedCopy {
 }
 
 export const LocatedCopy: MessageFns<LocatedCopy> = {
-  encode(message: LocatedCopy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LocatedCopy, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.at !== 0) {
       writer.uint32(8).uint32(message.at);
     }
@@ -1956,8 +1958,8 @@ export const LocatedCopy: MessageFns<LocatedCopy> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LocatedCopy {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LocatedCopy {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2003,7 +2005,7 @@ function createBaseHasBlocks(): HasBlocks {
 }
 
 export const HasBlocks: MessageFns<HasBlocks> = {
-  encode(message: HasBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HasBlocks, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2013,8 +2015,8 @@ export const HasBlocks: MessageFns<HasBlocks> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HasBlocks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HasBlocks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2039,7 +2041,7 @@ export const HasBlocks: MessageFns<HasBlocks> = {
               break;
             }
 
-            message.uploadedAt = longToNumber(reader.uint64());
+            message.uploadedAt = reader.uint64();
             continue;
           }
         }
@@ -2060,7 +2062,7 @@ function createBaseDeleteBlocks(): DeleteBlocks {
 }
 
 export const DeleteBlocks: MessageFns<DeleteBlocks> = {
-  encode(message: DeleteBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeleteBlocks, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2070,8 +2072,8 @@ export const DeleteBlocks: MessageFns<DeleteBlocks> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DeleteBlocks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DeleteBlocks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2096,7 +2098,7 @@ export const DeleteBlocks: MessageFns<DeleteBlocks> = {
               break;
             }
 
-            message.before = longToNumber(reader.uint64());
+            message.before = reader.uint64();
             continue;
           }
         }
@@ -2117,7 +2119,7 @@ function createBaseDeleteReply(): DeleteReply {
 }
 
 export const DeleteReply: MessageFns<DeleteReply> = {
-  encode(message: DeleteReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeleteReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.deleted !== 0) {
       writer.uint32(8).uint32(message.deleted);
     }
@@ -2130,8 +2132,8 @@ export const DeleteReply: MessageFns<DeleteReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DeleteReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DeleteReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2156,7 +2158,7 @@ export const DeleteReply: MessageFns<DeleteReply> = {
               break;
             }
 
-            message.deletedBytes = longToNumber(reader.uint64());
+            message.deletedBytes = reader.uint64();
             continue;
           }
           case 3: {
@@ -2185,7 +2187,7 @@ function createBaseVerifyBlocks(): VerifyBlocks {
 }
 
 export const VerifyBlocks: MessageFns<VerifyBlocks> = {
-  encode(message: VerifyBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: VerifyBlocks, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2195,8 +2197,8 @@ export const VerifyBlocks: MessageFns<VerifyBlocks> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): VerifyBlocks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): VerifyBlocks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2242,7 +2244,7 @@ function createBaseVerifyReply(): VerifyReply {
 }
 
 export const VerifyReply: MessageFns<VerifyReply> = {
-  encode(message: VerifyReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: VerifyReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.states.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.states) {
@@ -2253,8 +2255,8 @@ export const VerifyReply: MessageFns<VerifyReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): VerifyReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): VerifyReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2302,7 +2304,7 @@ function createBaseConfirmReplicas(): ConfirmReplicas {
 }
 
 export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
-  encode(message: ConfirmReplicas, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ConfirmReplicas, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2323,8 +2325,8 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmReplicas {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ConfirmReplicas {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2346,7 +2348,7 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
           }
           case 2: {
             if (tag === 16) {
-              message.uploadedAt.push(longToNumber(reader.uint64()));
+              message.uploadedAt.push(reader.uint64());
 
               continue;
             }
@@ -2354,7 +2356,7 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.uploadedAt.push(longToNumber(reader.uint64()));
+                message.uploadedAt.push(reader.uint64());
               }
 
               continue;
@@ -2398,7 +2400,7 @@ function createBaseConfirmReply(): ConfirmReply {
 }
 
 export const ConfirmReply: MessageFns<ConfirmReply> = {
-  encode(message: ConfirmReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ConfirmReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.confirmed.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.confirmed) {
@@ -2409,8 +2411,8 @@ export const ConfirmReply: MessageFns<ConfirmReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ConfirmReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2458,7 +2460,7 @@ function createBaseHasReply(): HasReply {
 }
 
 export const HasReply: MessageFns<HasReply> = {
-  encode(message: HasReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HasReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.present.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.present) {
@@ -2469,8 +2471,8 @@ export const HasReply: MessageFns<HasReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HasReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HasReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2514,11 +2516,11 @@ export const HasReply: MessageFns<HasReply> = {
 };
 
 function createBaseFindOwners(): FindOwners {
-  return { key: new Uint8Array(0), count: 0 };
+  return { key: EMPTY_BYTES, count: 0 };
 }
 
 export const FindOwners: MessageFns<FindOwners> = {
-  encode(message: FindOwners, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: FindOwners, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
@@ -2528,8 +2530,8 @@ export const FindOwners: MessageFns<FindOwners> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): FindOwners {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): FindOwners {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2571,11 +2573,11 @@ export const FindOwners: MessageFns<FindOwners> = {
 };
 
 function createBaseRingMember(): RingMember {
-  return { position: new Uint8Array(0), nodeId: "", address: "" };
+  return { position: EMPTY_BYTES, nodeId: "", address: "" };
 }
 
 export const RingMember: MessageFns<RingMember> = {
-  encode(message: RingMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingMember, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.position.length !== 0) {
       writer.uint32(10).bytes(message.position);
     }
@@ -2588,8 +2590,8 @@ export const RingMember: MessageFns<RingMember> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingMember {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingMember {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2639,11 +2641,11 @@ export const RingMember: MessageFns<RingMember> = {
 };
 
 function createBaseOwnersReply(): OwnersReply {
-  return { done: false, owners: [], nextHop: undefined, rangeStart: new Uint8Array(0), rangeEnd: new Uint8Array(0) };
+  return { done: false, owners: [], nextHop: undefined, rangeStart: EMPTY_BYTES, rangeEnd: EMPTY_BYTES };
 }
 
 export const OwnersReply: MessageFns<OwnersReply> = {
-  encode(message: OwnersReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: OwnersReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.done !== false) {
       writer.uint32(8).bool(message.done);
     }
@@ -2662,8 +2664,8 @@ export const OwnersReply: MessageFns<OwnersReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): OwnersReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): OwnersReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2733,15 +2735,15 @@ function createBaseRingExchanges(): RingExchanges {
 }
 
 export const RingExchanges: MessageFns<RingExchanges> = {
-  encode(message: RingExchanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingExchanges, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.exchanges) {
       RingExchange.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingExchanges {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingExchanges {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2779,15 +2781,15 @@ function createBaseRingExchangesReply(): RingExchangesReply {
 }
 
 export const RingExchangesReply: MessageFns<RingExchangesReply> = {
-  encode(message: RingExchangesReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingExchangesReply, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.replies) {
       RingExchangeReply.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingExchangesReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingExchangesReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2821,11 +2823,11 @@ export const RingExchangesReply: MessageFns<RingExchangesReply> = {
 };
 
 function createBaseRingExchange(): RingExchange {
-  return { target: new Uint8Array(0), sender: undefined, body: undefined };
+  return { target: EMPTY_BYTES, sender: undefined, body: undefined };
 }
 
 export const RingExchange: MessageFns<RingExchange> = {
-  encode(message: RingExchange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingExchange, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.target.length !== 0) {
       writer.uint32(10).bytes(message.target);
     }
@@ -2849,8 +2851,8 @@ export const RingExchange: MessageFns<RingExchange> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingExchange {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingExchange {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2928,12 +2930,12 @@ function createBaseRingGetNeighbors(): RingGetNeighbors {
 }
 
 export const RingGetNeighbors: MessageFns<RingGetNeighbors> = {
-  encode(_: RingGetNeighbors, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: RingGetNeighbors, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingGetNeighbors {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingGetNeighbors {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2963,12 +2965,12 @@ function createBaseRingNotify(): RingNotify {
 }
 
 export const RingNotify: MessageFns<RingNotify> = {
-  encode(_: RingNotify, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: RingNotify, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingNotify {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingNotify {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2994,19 +2996,19 @@ export const RingNotify: MessageFns<RingNotify> = {
 };
 
 function createBaseRingFindSuccessor(): RingFindSuccessor {
-  return { key: new Uint8Array(0) };
+  return { key: EMPTY_BYTES };
 }
 
 export const RingFindSuccessor: MessageFns<RingFindSuccessor> = {
-  encode(message: RingFindSuccessor, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingFindSuccessor, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingFindSuccessor {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingFindSuccessor {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3044,7 +3046,7 @@ function createBaseRingLeave(): RingLeave {
 }
 
 export const RingLeave: MessageFns<RingLeave> = {
-  encode(message: RingLeave, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingLeave, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.predecessor !== undefined) {
       RingMember.encode(message.predecessor, writer.uint32(10).fork()).join();
     }
@@ -3054,8 +3056,8 @@ export const RingLeave: MessageFns<RingLeave> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingLeave {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingLeave {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3101,7 +3103,7 @@ function createBaseRingExchangeReply(): RingExchangeReply {
 }
 
 export const RingExchangeReply: MessageFns<RingExchangeReply> = {
-  encode(message: RingExchangeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RingExchangeReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.predecessor !== undefined) {
       RingMember.encode(message.predecessor, writer.uint32(10).fork()).join();
     }
@@ -3120,8 +3122,8 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RingExchangeReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RingExchangeReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3187,11 +3189,11 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
 };
 
 function createBaseListBlocks(): ListBlocks {
-  return { after: new Uint8Array(0), until: new Uint8Array(0), limit: 0 };
+  return { after: EMPTY_BYTES, until: EMPTY_BYTES, limit: 0 };
 }
 
 export const ListBlocks: MessageFns<ListBlocks> = {
-  encode(message: ListBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListBlocks, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.after.length !== 0) {
       writer.uint32(10).bytes(message.after);
     }
@@ -3204,8 +3206,8 @@ export const ListBlocks: MessageFns<ListBlocks> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ListBlocks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ListBlocks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3259,7 +3261,7 @@ function createBaseListReply(): ListReply {
 }
 
 export const ListReply: MessageFns<ListReply> = {
-  encode(message: ListReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListReply, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -3283,8 +3285,8 @@ export const ListReply: MessageFns<ListReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ListReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ListReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3332,7 +3334,7 @@ export const ListReply: MessageFns<ListReply> = {
           }
           case 4: {
             if (tag === 32) {
-              message.uploadedAt.push(longToNumber(reader.uint64()));
+              message.uploadedAt.push(reader.uint64());
 
               continue;
             }
@@ -3340,7 +3342,7 @@ export const ListReply: MessageFns<ListReply> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.uploadedAt.push(longToNumber(reader.uint64()));
+                message.uploadedAt.push(reader.uint64());
               }
 
               continue;
@@ -3366,15 +3368,15 @@ function createBaseNodeInfoRequest(): NodeInfoRequest {
 }
 
 export const NodeInfoRequest: MessageFns<NodeInfoRequest> = {
-  encode(message: NodeInfoRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NodeInfoRequest, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.withRing !== false) {
       writer.uint32(8).bool(message.withRing);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): NodeInfoRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): NodeInfoRequest {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3444,7 +3446,7 @@ function createBaseNodeInfo(): NodeInfo {
 }
 
 export const NodeInfo: MessageFns<NodeInfo> = {
-  encode(message: NodeInfo, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NodeInfo, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.nodeId !== "") {
       writer.uint32(10).string(message.nodeId);
     }
@@ -3541,8 +3543,8 @@ export const NodeInfo: MessageFns<NodeInfo> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): NodeInfo {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): NodeInfo {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3591,7 +3593,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.blocks = longToNumber(reader.uint64());
+            message.blocks = reader.uint64();
             continue;
           }
           case 6: {
@@ -3599,7 +3601,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.storedBytes = longToNumber(reader.uint64());
+            message.storedBytes = reader.uint64();
             continue;
           }
           case 7: {
@@ -3607,7 +3609,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.capacityBytes = longToNumber(reader.uint64());
+            message.capacityBytes = reader.uint64();
             continue;
           }
           case 8: {
@@ -3615,7 +3617,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.availableBytes = longToNumber(reader.uint64());
+            message.availableBytes = reader.uint64();
             continue;
           }
           case 9: {
@@ -3647,7 +3649,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.corruptFound = longToNumber(reader.uint64());
+            message.corruptFound = reader.uint64();
             continue;
           }
           case 13: {
@@ -3655,7 +3657,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.repaired = longToNumber(reader.uint64());
+            message.repaired = reader.uint64();
             continue;
           }
           case 14: {
@@ -3663,7 +3665,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.underReplicated = longToNumber(reader.uint64());
+            message.underReplicated = reader.uint64();
             continue;
           }
           case 15: {
@@ -3679,7 +3681,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.fileBytes = longToNumber(reader.uint64());
+            message.fileBytes = reader.uint64();
             continue;
           }
           case 17: {
@@ -3687,7 +3689,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deadBytes = longToNumber(reader.uint64());
+            message.deadBytes = reader.uint64();
             continue;
           }
           case 18: {
@@ -3695,7 +3697,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deletedBlocks = longToNumber(reader.uint64());
+            message.deletedBlocks = reader.uint64();
             continue;
           }
           case 19: {
@@ -3703,7 +3705,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deletedBytes = longToNumber(reader.uint64());
+            message.deletedBytes = reader.uint64();
             continue;
           }
           case 30: {
@@ -3759,7 +3761,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.badCopies = longToNumber(reader.uint64());
+            message.badCopies = reader.uint64();
             continue;
           }
           case 41: {
@@ -3775,7 +3777,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.quarantinedSegments = longToNumber(reader.uint64());
+            message.quarantinedSegments = reader.uint64();
             continue;
           }
           case 43: {
@@ -3783,7 +3785,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.quarantinedBytes = longToNumber(reader.uint64());
+            message.quarantinedBytes = reader.uint64();
             continue;
           }
           case 44: {
@@ -3791,7 +3793,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.liveBytes = longToNumber(reader.uint64());
+            message.liveBytes = reader.uint64();
             continue;
           }
           case 45: {
@@ -3832,7 +3834,7 @@ function createBaseRepairProgress(): RepairProgress {
 }
 
 export const RepairProgress: MessageFns<RepairProgress> = {
-  encode(message: RepairProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RepairProgress, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.walking !== false) {
       writer.uint32(8).bool(message.walking);
     }
@@ -3869,8 +3871,8 @@ export const RepairProgress: MessageFns<RepairProgress> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RepairProgress {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RepairProgress {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3895,7 +3897,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.checkedBlocks = longToNumber(reader.uint64());
+            message.checkedBlocks = reader.uint64();
             continue;
           }
           case 3: {
@@ -3903,7 +3905,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.totalBlocks = longToNumber(reader.uint64());
+            message.totalBlocks = reader.uint64();
             continue;
           }
           case 4: {
@@ -3911,7 +3913,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.copiedBlocks = longToNumber(reader.uint64());
+            message.copiedBlocks = reader.uint64();
             continue;
           }
           case 5: {
@@ -3919,7 +3921,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.copiedBytes = longToNumber(reader.uint64());
+            message.copiedBytes = reader.uint64();
             continue;
           }
           case 6: {
@@ -3927,7 +3929,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.bytesPerSecondMax = longToNumber(reader.uint64());
+            message.bytesPerSecondMax = reader.uint64();
             continue;
           }
           case 7: {
@@ -3935,7 +3937,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.droppedBlocks = longToNumber(reader.uint64());
+            message.droppedBlocks = reader.uint64();
             continue;
           }
           case 8: {
@@ -3943,7 +3945,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.droppedBytes = longToNumber(reader.uint64());
+            message.droppedBytes = reader.uint64();
             continue;
           }
           case 9: {
@@ -3951,7 +3953,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.excessReplicas = longToNumber(reader.uint64());
+            message.excessReplicas = reader.uint64();
             continue;
           }
           case 10: {
@@ -4001,7 +4003,7 @@ function createBaseScrubStatus(): ScrubStatus {
 }
 
 export const ScrubStatus: MessageFns<ScrubStatus> = {
-  encode(message: ScrubStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ScrubStatus, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.running !== false) {
       writer.uint32(8).bool(message.running);
     }
@@ -4041,8 +4043,8 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ScrubStatus {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ScrubStatus {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4075,7 +4077,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passBlocks = longToNumber(reader.uint64());
+            message.passBlocks = reader.uint64();
             continue;
           }
           case 4: {
@@ -4083,7 +4085,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passBytes = longToNumber(reader.uint64());
+            message.passBytes = reader.uint64();
             continue;
           }
           case 5: {
@@ -4091,7 +4093,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passes = longToNumber(reader.uint64());
+            message.passes = reader.uint64();
             continue;
           }
           case 6: {
@@ -4099,7 +4101,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.found = longToNumber(reader.uint64());
+            message.found = reader.uint64();
             continue;
           }
           case 7: {
@@ -4107,7 +4109,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.healed = longToNumber(reader.uint64());
+            message.healed = reader.uint64();
             continue;
           }
           case 8: {
@@ -4115,7 +4117,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassBlocks = longToNumber(reader.uint64());
+            message.lastPassBlocks = reader.uint64();
             continue;
           }
           case 9: {
@@ -4123,7 +4125,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassBad = longToNumber(reader.uint64());
+            message.lastPassBad = reader.uint64();
             continue;
           }
           case 10: {
@@ -4131,7 +4133,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassTookMs = longToNumber(reader.uint64());
+            message.lastPassTookMs = reader.uint64();
             continue;
           }
           case 11: {
@@ -4139,7 +4141,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassEndedSec = longToNumber(reader.uint64());
+            message.lastPassEndedSec = reader.uint64();
             continue;
           }
           case 12: {
@@ -4147,7 +4149,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.rateBytesPerSecond = longToNumber(reader.uint64());
+            message.rateBytesPerSecond = reader.uint64();
             continue;
           }
         }
@@ -4163,18 +4165,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

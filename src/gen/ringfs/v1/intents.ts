@@ -5,7 +5,9 @@
 // source: ringfs/v1/intents.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { MetaReply } from "./meta.ts";
 import {
   ClientRights,
@@ -354,7 +356,7 @@ function createBaseClientIntent(): ClientIntent {
 }
 
 export const ClientIntent: MessageFns<ClientIntent> = {
-  encode(message: ClientIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ClientIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -379,8 +381,8 @@ export const ClientIntent: MessageFns<ClientIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ClientIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ClientIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -466,7 +468,7 @@ function createBaseMountedStep(): MountedStep {
 }
 
 export const MountedStep: MessageFns<MountedStep> = {
-  encode(message: MountedStep, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MountedStep, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -476,8 +478,8 @@ export const MountedStep: MessageFns<MountedStep> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MountedStep {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MountedStep {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -502,7 +504,7 @@ export const MountedStep: MessageFns<MountedStep> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
         }
@@ -519,11 +521,11 @@ export const MountedStep: MessageFns<MountedStep> = {
 };
 
 function createBaseSessionIntent(): SessionIntent {
-  return { clusterId: "", session: 0, nonce: new Uint8Array(0), cluster: undefined, servers: [] };
+  return { clusterId: "", session: 0, nonce: EMPTY_BYTES, cluster: undefined, servers: [] };
 }
 
 export const SessionIntent: MessageFns<SessionIntent> = {
-  encode(message: SessionIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SessionIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -542,8 +544,8 @@ export const SessionIntent: MessageFns<SessionIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SessionIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SessionIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -568,7 +570,7 @@ export const SessionIntent: MessageFns<SessionIntent> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 3: {
@@ -613,7 +615,7 @@ function createBaseWindowIntent(): WindowIntent {
 }
 
 export const WindowIntent: MessageFns<WindowIntent> = {
-  encode(message: WindowIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: WindowIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -632,8 +634,8 @@ export const WindowIntent: MessageFns<WindowIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): WindowIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): WindowIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -650,7 +652,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 2: {
@@ -658,7 +660,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.nextSequence = longToNumber(reader.uint64());
+            message.nextSequence = reader.uint64();
             continue;
           }
           case 3: {
@@ -666,7 +668,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.lastBatch = longToNumber(reader.uint64());
+            message.lastBatch = reader.uint64();
             continue;
           }
           case 4: {
@@ -674,7 +676,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.seenIndex = longToNumber(reader.uint64());
+            message.seenIndex = reader.uint64();
             continue;
           }
           case 5: {
@@ -682,7 +684,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.lastIno = longToNumber(reader.uint64());
+            message.lastIno = reader.uint64();
             continue;
           }
         }
@@ -703,7 +705,7 @@ function createBaseSliceWrites(): SliceWrites {
 }
 
 export const SliceWrites: MessageFns<SliceWrites> = {
-  encode(message: SliceWrites, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SliceWrites, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.records.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.records) {
@@ -717,8 +719,8 @@ export const SliceWrites: MessageFns<SliceWrites> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SliceWrites {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SliceWrites {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -732,7 +734,7 @@ export const SliceWrites: MessageFns<SliceWrites> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.records.push(longToNumber(reader.uint64()));
+              message.records.push(reader.uint64());
 
               continue;
             }
@@ -740,7 +742,7 @@ export const SliceWrites: MessageFns<SliceWrites> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.records.push(longToNumber(reader.uint64()));
+                message.records.push(reader.uint64());
               }
 
               continue;
@@ -774,7 +776,7 @@ function createBaseCommitIntent(): CommitIntent {
 }
 
 export const CommitIntent: MessageFns<CommitIntent> = {
-  encode(message: CommitIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CommitIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.sequence !== 0) {
       writer.uint32(8).uint64(message.sequence);
     }
@@ -796,8 +798,8 @@ export const CommitIntent: MessageFns<CommitIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CommitIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CommitIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -814,7 +816,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.sequence = longToNumber(reader.uint64());
+            message.sequence = reader.uint64();
             continue;
           }
           case 2: {
@@ -822,7 +824,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.call = longToNumber(reader.uint64());
+            message.call = reader.uint64();
             continue;
           }
           case 3: {
@@ -846,7 +848,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.sizeBefore = longToNumber(reader.uint64());
+            message.sizeBefore = reader.uint64();
             continue;
           }
           case 6: {
@@ -875,7 +877,7 @@ function createBaseChangeIntent(): ChangeIntent {
 }
 
 export const ChangeIntent: MessageFns<ChangeIntent> = {
-  encode(message: ChangeIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ChangeIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.batch !== 0) {
       writer.uint32(8).uint64(message.batch);
     }
@@ -894,8 +896,8 @@ export const ChangeIntent: MessageFns<ChangeIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ChangeIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ChangeIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -912,7 +914,7 @@ export const ChangeIntent: MessageFns<ChangeIntent> = {
               break;
             }
 
-            message.batch = longToNumber(reader.uint64());
+            message.batch = reader.uint64();
             continue;
           }
           case 2: {
@@ -965,7 +967,7 @@ function createBaseBatchIntent(): BatchIntent {
 }
 
 export const BatchIntent: MessageFns<BatchIntent> = {
-  encode(message: BatchIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BatchIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.batch !== 0) {
       writer.uint32(8).uint64(message.batch);
     }
@@ -983,8 +985,8 @@ export const BatchIntent: MessageFns<BatchIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BatchIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BatchIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1001,7 +1003,7 @@ export const BatchIntent: MessageFns<BatchIntent> = {
               break;
             }
 
-            message.batch = longToNumber(reader.uint64());
+            message.batch = reader.uint64();
             continue;
           }
           case 2: {
@@ -1046,7 +1048,7 @@ function createBaseNumberedBatch(): NumberedBatch {
 }
 
 export const NumberedBatch: MessageFns<NumberedBatch> = {
-  encode(message: NumberedBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NumberedBatch, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.sequence !== 0) {
       writer.uint32(8).uint64(message.sequence);
     }
@@ -1056,8 +1058,8 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): NumberedBatch {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): NumberedBatch {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1074,7 +1076,7 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
               break;
             }
 
-            message.sequence = longToNumber(reader.uint64());
+            message.sequence = reader.uint64();
             continue;
           }
           case 2: {
@@ -1082,7 +1084,7 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
               break;
             }
 
-            message.after = longToNumber(reader.uint64());
+            message.after = reader.uint64();
             continue;
           }
         }
@@ -1103,7 +1105,7 @@ function createBaseStrandedIntent(): StrandedIntent {
 }
 
 export const StrandedIntent: MessageFns<StrandedIntent> = {
-  encode(message: StrandedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: StrandedIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.isOldEpoch !== false) {
       writer.uint32(8).bool(message.isOldEpoch);
     }
@@ -1127,8 +1129,8 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): StrandedIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): StrandedIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1158,7 +1160,7 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
           }
           case 3: {
             if (tag === 24) {
-              message.refusing.push(longToNumber(reader.uint64()));
+              message.refusing.push(reader.uint64());
 
               continue;
             }
@@ -1166,7 +1168,7 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
             if (tag === 26) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.refusing.push(longToNumber(reader.uint64()));
+                message.refusing.push(reader.uint64());
               }
 
               continue;
@@ -1210,7 +1212,7 @@ function createBaseReplayIntent(): ReplayIntent {
 }
 
 export const ReplayIntent: MessageFns<ReplayIntent> = {
-  encode(message: ReplayIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReplayIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.request !== "") {
       writer.uint32(10).string(message.request);
     }
@@ -1237,8 +1239,8 @@ export const ReplayIntent: MessageFns<ReplayIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ReplayIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ReplayIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1324,7 +1326,7 @@ function createBaseReplayStart(): ReplayStart {
 }
 
 export const ReplayStart: MessageFns<ReplayStart> = {
-  encode(message: ReplayStart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReplayStart, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.places) {
       UnsentName.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1334,8 +1336,8 @@ export const ReplayStart: MessageFns<ReplayStart> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ReplayStart {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ReplayStart {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1381,7 +1383,7 @@ function createBaseSwapIntent(): SwapIntent {
 }
 
 export const SwapIntent: MessageFns<SwapIntent> = {
-  encode(message: SwapIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SwapIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.a !== 0) {
       writer.uint32(8).uint64(message.a);
     }
@@ -1391,8 +1393,8 @@ export const SwapIntent: MessageFns<SwapIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SwapIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SwapIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1409,7 +1411,7 @@ export const SwapIntent: MessageFns<SwapIntent> = {
               break;
             }
 
-            message.a = longToNumber(reader.uint64());
+            message.a = reader.uint64();
             continue;
           }
           case 2: {
@@ -1417,7 +1419,7 @@ export const SwapIntent: MessageFns<SwapIntent> = {
               break;
             }
 
-            message.b = longToNumber(reader.uint64());
+            message.b = reader.uint64();
             continue;
           }
         }
@@ -1438,7 +1440,7 @@ function createBaseDelegatedLocksIntent(): DelegatedLocksIntent {
 }
 
 export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
-  encode(message: DelegatedLocksIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DelegatedLocksIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1457,8 +1459,8 @@ export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DelegatedLocksIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DelegatedLocksIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1475,7 +1477,7 @@ export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -1528,7 +1530,7 @@ function createBaseResultIntent(): ResultIntent {
 }
 
 export const ResultIntent: MessageFns<ResultIntent> = {
-  encode(message: ResultIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ResultIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.call !== 0) {
       writer.uint32(8).uint64(message.call);
     }
@@ -1544,8 +1546,8 @@ export const ResultIntent: MessageFns<ResultIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ResultIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ResultIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1562,7 +1564,7 @@ export const ResultIntent: MessageFns<ResultIntent> = {
               break;
             }
 
-            message.call = longToNumber(reader.uint64());
+            message.call = reader.uint64();
             continue;
           }
           case 2: {
@@ -1603,11 +1605,11 @@ export const ResultIntent: MessageFns<ResultIntent> = {
 };
 
 function createBaseCarriedIntent(): CarriedIntent {
-  return { kind: 0, message: new Uint8Array(0) };
+  return { kind: 0, message: EMPTY_BYTES };
 }
 
 export const CarriedIntent: MessageFns<CarriedIntent> = {
-  encode(message: CarriedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CarriedIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.kind !== 0) {
       writer.uint32(8).uint32(message.kind);
     }
@@ -1617,8 +1619,8 @@ export const CarriedIntent: MessageFns<CarriedIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CarriedIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CarriedIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1664,7 +1666,7 @@ function createBaseInodeIntent(): InodeIntent {
 }
 
 export const InodeIntent: MessageFns<InodeIntent> = {
-  encode(message: InodeIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: InodeIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1680,8 +1682,8 @@ export const InodeIntent: MessageFns<InodeIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): InodeIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): InodeIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1698,7 +1700,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -1706,7 +1708,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.lastDirectory = longToNumber(reader.uint64());
+            message.lastDirectory = reader.uint64();
             continue;
           }
           case 3: {
@@ -1722,7 +1724,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.copy = longToNumber(reader.uint64());
+            message.copy = reader.uint64();
             continue;
           }
         }
@@ -1743,7 +1745,7 @@ function createBaseOverdraftIntent(): OverdraftIntent {
 }
 
 export const OverdraftIntent: MessageFns<OverdraftIntent> = {
-  encode(message: OverdraftIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: OverdraftIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -1753,8 +1755,8 @@ export const OverdraftIntent: MessageFns<OverdraftIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): OverdraftIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): OverdraftIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1779,7 +1781,7 @@ export const OverdraftIntent: MessageFns<OverdraftIntent> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
+            message.bytes = reader.uint64();
             continue;
           }
         }
@@ -1811,7 +1813,7 @@ function createBaseHandleIntent(): HandleIntent {
 }
 
 export const HandleIntent: MessageFns<HandleIntent> = {
-  encode(message: HandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -1845,8 +1847,8 @@ export const HandleIntent: MessageFns<HandleIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HandleIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HandleIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1863,7 +1865,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.handle = longToNumber(reader.uint64());
+            message.handle = reader.uint64();
             continue;
           }
           case 2: {
@@ -1871,7 +1873,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 3: {
@@ -1903,7 +1905,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.call = longToNumber(reader.uint64());
+            message.call = reader.uint64();
             continue;
           }
           case 7: {
@@ -1965,7 +1967,7 @@ function createBaseWriteIntent(): WriteIntent {
 }
 
 export const WriteIntent: MessageFns<WriteIntent> = {
-  encode(message: WriteIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: WriteIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1993,8 +1995,8 @@ export const WriteIntent: MessageFns<WriteIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): WriteIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): WriteIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2011,7 +2013,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -2019,7 +2021,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.order = longToNumber(reader.uint64());
+            message.order = reader.uint64();
             continue;
           }
           case 3: {
@@ -2027,7 +2029,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.offset = longToNumber(reader.uint64());
+            message.offset = reader.uint64();
             continue;
           }
           case 4: {
@@ -2088,7 +2090,7 @@ function createBaseRecordedTenure(): RecordedTenure {
 }
 
 export const RecordedTenure: MessageFns<RecordedTenure> = {
-  encode(message: RecordedTenure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RecordedTenure, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2108,8 +2110,8 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RecordedTenure {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RecordedTenure {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2126,7 +2128,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -2134,7 +2136,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
               break;
             }
 
-            message.directory = longToNumber(reader.uint64());
+            message.directory = reader.uint64();
             continue;
           }
           case 3: {
@@ -2147,7 +2149,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
           }
           case 4: {
             if (tag === 32) {
-              message.handles.push(longToNumber(reader.uint64()));
+              message.handles.push(reader.uint64());
 
               continue;
             }
@@ -2155,7 +2157,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.handles.push(longToNumber(reader.uint64()));
+                message.handles.push(reader.uint64());
               }
 
               continue;
@@ -2181,7 +2183,7 @@ function createBaseLossesIntent(): LossesIntent {
 }
 
 export const LossesIntent: MessageFns<LossesIntent> = {
-  encode(message: LossesIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LossesIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -2201,8 +2203,8 @@ export const LossesIntent: MessageFns<LossesIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LossesIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LossesIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2216,7 +2218,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -2224,7 +2226,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -2237,7 +2239,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.changes = longToNumber(reader.uint64());
+            message.changes = reader.uint64();
             continue;
           }
           case 3: {
@@ -2245,7 +2247,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.files = longToNumber(reader.uint64());
+            message.files = reader.uint64();
             continue;
           }
           case 4: {
@@ -2253,7 +2255,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.reported = longToNumber(reader.uint64());
+            message.reported = reader.uint64();
             continue;
           }
         }
@@ -2274,7 +2276,7 @@ function createBaseLockOwnerIntent(): LockOwnerIntent {
 }
 
 export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
-  encode(message: LockOwnerIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LockOwnerIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2310,8 +2312,8 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LockOwnerIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LockOwnerIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2328,7 +2330,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -2336,7 +2338,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.owner = longToNumber(reader.uint64());
+            message.owner = reader.uint64();
             continue;
           }
           case 3: {
@@ -2360,12 +2362,12 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.directory = longToNumber(reader.uint64());
+            message.directory = reader.uint64();
             continue;
           }
           case 6: {
             if (tag === 48) {
-              message.handles.push(longToNumber(reader.uint64()));
+              message.handles.push(reader.uint64());
 
               continue;
             }
@@ -2373,7 +2375,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
             if (tag === 50) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.handles.push(longToNumber(reader.uint64()));
+                message.handles.push(reader.uint64());
               }
 
               continue;
@@ -2391,7 +2393,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
           }
           case 8: {
             if (tag === 64) {
-              message.tickets.push(longToNumber(reader.uint64()));
+              message.tickets.push(reader.uint64());
 
               continue;
             }
@@ -2399,7 +2401,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
             if (tag === 66) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.tickets.push(longToNumber(reader.uint64()));
+                message.tickets.push(reader.uint64());
               }
 
               continue;
@@ -2425,15 +2427,15 @@ function createBaseLostTenuresIntent(): LostTenuresIntent {
 }
 
 export const LostTenuresIntent: MessageFns<LostTenuresIntent> = {
-  encode(message: LostTenuresIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LostTenuresIntent, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.tenures) {
       RecordedTenure.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LostTenuresIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LostTenuresIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2466,18 +2468,7 @@ export const LostTenuresIntent: MessageFns<LostTenuresIntent> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,8 @@
 // source: ringfs/v1/kernel_intents.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { Snapshot } from "./namespace.ts";
 
 /** The result of FUSE_INIT. It is recorded only if the kernel has passed the probe. */
@@ -112,7 +113,7 @@ function createBaseConnectionIntent(): ConnectionIntent {
 }
 
 export const ConnectionIntent: MessageFns<ConnectionIntent> = {
-  encode(message: ConnectionIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ConnectionIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.kernelMinor !== 0) {
       writer.uint32(8).uint32(message.kernelMinor);
     }
@@ -125,8 +126,8 @@ export const ConnectionIntent: MessageFns<ConnectionIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ConnectionIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -180,7 +181,7 @@ function createBaseInboxIntent(): InboxIntent {
 }
 
 export const InboxIntent: MessageFns<InboxIntent> = {
-  encode(message: InboxIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: InboxIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.version !== 0) {
       writer.uint32(8).uint32(message.version);
     }
@@ -197,8 +198,8 @@ export const InboxIntent: MessageFns<InboxIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): InboxIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): InboxIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -262,12 +263,12 @@ function createBaseRequestIntent(): RequestIntent {
 }
 
 export const RequestIntent: MessageFns<RequestIntent> = {
-  encode(_: RequestIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: RequestIntent, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RequestIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RequestIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -297,15 +298,15 @@ function createBaseDirectHandleIntent(): DirectHandleIntent {
 }
 
 export const DirectHandleIntent: MessageFns<DirectHandleIntent> = {
-  encode(message: DirectHandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DirectHandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DirectHandleIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DirectHandleIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -322,7 +323,7 @@ export const DirectHandleIntent: MessageFns<DirectHandleIntent> = {
               break;
             }
 
-            message.handle = longToNumber(reader.uint64());
+            message.handle = reader.uint64();
             continue;
           }
         }
@@ -343,7 +344,7 @@ function createBaseAliasIntent(): AliasIntent {
 }
 
 export const AliasIntent: MessageFns<AliasIntent> = {
-  encode(message: AliasIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: AliasIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.node !== 0) {
       writer.uint32(8).uint64(message.node);
     }
@@ -359,8 +360,8 @@ export const AliasIntent: MessageFns<AliasIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AliasIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AliasIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -377,7 +378,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.node = longToNumber(reader.uint64());
+            message.node = reader.uint64();
             continue;
           }
           case 2: {
@@ -385,7 +386,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 3: {
@@ -393,7 +394,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.lookups = longToNumber(reader.uint64());
+            message.lookups = reader.uint64();
             continue;
           }
           case 4: {
@@ -401,7 +402,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.parent = longToNumber(reader.uint64());
+            message.parent = reader.uint64();
             continue;
           }
         }
@@ -422,15 +423,15 @@ function createBasePinnedIntent(): PinnedIntent {
 }
 
 export const PinnedIntent: MessageFns<PinnedIntent> = {
-  encode(message: PinnedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PinnedIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PinnedIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PinnedIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -447,7 +448,7 @@ export const PinnedIntent: MessageFns<PinnedIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
         }
@@ -468,15 +469,15 @@ function createBaseCookiesIntent(): CookiesIntent {
 }
 
 export const CookiesIntent: MessageFns<CookiesIntent> = {
-  encode(message: CookiesIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CookiesIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.end !== 0) {
       writer.uint32(8).uint64(message.end);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CookiesIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CookiesIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -493,7 +494,7 @@ export const CookiesIntent: MessageFns<CookiesIntent> = {
               break;
             }
 
-            message.end = longToNumber(reader.uint64());
+            message.end = reader.uint64();
             continue;
           }
         }
@@ -514,7 +515,7 @@ function createBaseListingIntent(): ListingIntent {
 }
 
 export const ListingIntent: MessageFns<ListingIntent> = {
-  encode(message: ListingIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListingIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -534,8 +535,8 @@ export const ListingIntent: MessageFns<ListingIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ListingIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ListingIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -552,7 +553,7 @@ export const ListingIntent: MessageFns<ListingIntent> = {
               break;
             }
 
-            message.handle = longToNumber(reader.uint64());
+            message.handle = reader.uint64();
             continue;
           }
           case 2: {
@@ -560,7 +561,7 @@ export const ListingIntent: MessageFns<ListingIntent> = {
               break;
             }
 
-            message.startVersion = longToNumber(reader.uint64());
+            message.startVersion = reader.uint64();
             continue;
           }
           case 3: {
@@ -607,7 +608,7 @@ function createBaseExposedIntent(): ExposedIntent {
 }
 
 export const ExposedIntent: MessageFns<ExposedIntent> = {
-  encode(message: ExposedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ExposedIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -617,8 +618,8 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ExposedIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ExposedIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -635,7 +636,7 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -643,7 +644,7 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
               break;
             }
 
-            message.parent = longToNumber(reader.uint64());
+            message.parent = reader.uint64();
             continue;
           }
         }
@@ -673,7 +674,7 @@ function createBasePastPlaceIntent(): PastPlaceIntent {
 }
 
 export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
-  encode(message: PastPlaceIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PastPlaceIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.directory !== 0) {
       writer.uint32(8).uint64(message.directory);
     }
@@ -701,8 +702,8 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PastPlaceIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PastPlaceIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -719,7 +720,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.directory = longToNumber(reader.uint64());
+            message.directory = reader.uint64();
             continue;
           }
           case 2: {
@@ -743,7 +744,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.top = longToNumber(reader.uint64());
+            message.top = reader.uint64();
             continue;
           }
           case 5: {
@@ -767,7 +768,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.references = longToNumber(reader.uint64());
+            message.references = reader.uint64();
             continue;
           }
           case 8: {
@@ -775,7 +776,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.usedSec = longToNumber(reader.uint64());
+            message.usedSec = reader.uint64();
             continue;
           }
         }
@@ -796,7 +797,7 @@ function createBaseRealDirectory(): RealDirectory {
 }
 
 export const RealDirectory: MessageFns<RealDirectory> = {
-  encode(message: RealDirectory, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RealDirectory, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -806,8 +807,8 @@ export const RealDirectory: MessageFns<RealDirectory> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RealDirectory {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RealDirectory {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -824,7 +825,7 @@ export const RealDirectory: MessageFns<RealDirectory> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -853,7 +854,7 @@ function createBasePastSlot(): PastSlot {
 }
 
 export const PastSlot: MessageFns<PastSlot> = {
-  encode(message: PastSlot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PastSlot, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.first !== 0) {
       writer.uint32(8).uint64(message.first);
     }
@@ -863,8 +864,8 @@ export const PastSlot: MessageFns<PastSlot> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PastSlot {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PastSlot {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -881,7 +882,7 @@ export const PastSlot: MessageFns<PastSlot> = {
               break;
             }
 
-            message.first = longToNumber(reader.uint64());
+            message.first = reader.uint64();
             continue;
           }
           case 2: {
@@ -910,7 +911,7 @@ function createBasePastHandleIntent(): PastHandleIntent {
 }
 
 export const PastHandleIntent: MessageFns<PastHandleIntent> = {
-  encode(message: PastHandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PastHandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -929,8 +930,8 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PastHandleIntent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PastHandleIntent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -947,7 +948,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.handle = longToNumber(reader.uint64());
+            message.handle = reader.uint64();
             continue;
           }
           case 2: {
@@ -955,7 +956,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.node = longToNumber(reader.uint64());
+            message.node = reader.uint64();
             continue;
           }
           case 3: {
@@ -979,7 +980,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.call = longToNumber(reader.uint64());
+            message.call = reader.uint64();
             continue;
           }
         }
@@ -995,18 +996,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

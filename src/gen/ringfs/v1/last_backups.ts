@@ -5,7 +5,8 @@
 // source: ringfs/v1/last_backups.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 
 /** A backup that lacks no file. Also the command that notes it. */
 export interface LastBackup {
@@ -28,7 +29,7 @@ function createBaseLastBackup(): LastBackup {
 }
 
 export const LastBackup: MessageFns<LastBackup> = {
-  encode(message: LastBackup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LastBackup, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.path !== "") {
       writer.uint32(10).string(message.path);
     }
@@ -44,8 +45,8 @@ export const LastBackup: MessageFns<LastBackup> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LastBackup {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LastBackup {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -70,7 +71,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.uint64());
+            message.timeMs = reader.uint64();
             continue;
           }
           case 3: {
@@ -78,7 +79,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.files = longToNumber(reader.uint64());
+            message.files = reader.uint64();
             continue;
           }
           case 4: {
@@ -86,7 +87,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
+            message.bytes = reader.uint64();
             continue;
           }
         }
@@ -107,15 +108,15 @@ function createBaseLastBackups(): LastBackups {
 }
 
 export const LastBackups: MessageFns<LastBackups> = {
-  encode(message: LastBackups, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LastBackups, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.backups) {
       LastBackup.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LastBackups {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LastBackups {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -148,18 +149,7 @@ export const LastBackups: MessageFns<LastBackups> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,9 @@
 // source: ringfs/v1/mirror.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 
 export const MirrorRole = {
   /** UNSPECIFIED - the cluster takes writes */
@@ -163,7 +165,7 @@ function createBaseMirrorPeer(): MirrorPeer {
 }
 
 export const MirrorPeer: MessageFns<MirrorPeer> = {
-  encode(message: MirrorPeer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MirrorPeer, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -188,8 +190,8 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MirrorPeer {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MirrorPeer {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -230,7 +232,7 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
           case 5: {
@@ -238,7 +240,7 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.uint64());
+            message.timeMs = reader.uint64();
             continue;
           }
           case 6: {
@@ -284,7 +286,7 @@ function createBaseMirrorRow(): MirrorRow {
 }
 
 export const MirrorRow: MessageFns<MirrorRow> = {
-  encode(message: MirrorRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MirrorRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.role !== 0) {
       writer.uint32(8).int32(message.role);
     }
@@ -312,8 +314,8 @@ export const MirrorRow: MessageFns<MirrorRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MirrorRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MirrorRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -346,7 +348,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.ownMoment = longToNumber(reader.uint64());
+            message.ownMoment = reader.uint64();
             continue;
           }
           case 4: {
@@ -354,7 +356,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.shown = longToNumber(reader.uint64());
+            message.shown = reader.uint64();
             continue;
           }
           case 5: {
@@ -362,7 +364,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.writer = longToNumber(reader.uint64());
+            message.writer = reader.uint64();
             continue;
           }
           case 6: {
@@ -370,7 +372,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 7: {
@@ -407,15 +409,15 @@ function createBaseDamagedFiles(): DamagedFiles {
 }
 
 export const DamagedFiles: MessageFns<DamagedFiles> = {
-  encode(message: DamagedFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DamagedFiles, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.files) {
       DamagedFile.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFiles {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DamagedFiles {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -449,11 +451,11 @@ export const DamagedFiles: MessageFns<DamagedFiles> = {
 };
 
 function createBaseDamagedFile(): DamagedFile {
-  return { ino: 0, path: new Uint8Array(0), blockId: new Uint8Array(0) };
+  return { ino: 0, path: EMPTY_BYTES, blockId: EMPTY_BYTES };
 }
 
 export const DamagedFile: MessageFns<DamagedFile> = {
-  encode(message: DamagedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DamagedFile, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -466,8 +468,8 @@ export const DamagedFile: MessageFns<DamagedFile> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFile {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DamagedFile {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -484,7 +486,7 @@ export const DamagedFile: MessageFns<DamagedFile> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -521,7 +523,7 @@ function createBaseChangeMirror(): ChangeMirror {
 }
 
 export const ChangeMirror: MessageFns<ChangeMirror> = {
-  encode(message: ChangeMirror, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ChangeMirror, writer: WireWriter = new WireWriter()): WireWriter {
     switch (message.change?.$case) {
       case "freeze":
         Freeze.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -560,8 +562,8 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ChangeMirror {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ChangeMirror {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -642,7 +644,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 9: {
@@ -650,7 +652,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.timeMs = longToNumber(reader.uint64());
+            message.timeMs = reader.uint64();
             continue;
           }
           case 10: {
@@ -658,7 +660,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.nextIno = longToNumber(reader.uint64());
+            message.nextIno = reader.uint64();
             continue;
           }
         }
@@ -679,7 +681,7 @@ function createBaseFreeze(): Freeze {
 }
 
 export const Freeze: MessageFns<Freeze> = {
-  encode(message: Freeze, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Freeze, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ifEmpty !== false) {
       writer.uint32(8).bool(message.ifEmpty);
     }
@@ -689,8 +691,8 @@ export const Freeze: MessageFns<Freeze> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Freeze {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Freeze {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -736,12 +738,12 @@ function createBaseThaw(): Thaw {
 }
 
 export const Thaw: MessageFns<Thaw> = {
-  encode(_: Thaw, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: Thaw, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Thaw {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Thaw {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -771,7 +773,7 @@ function createBaseFollow(): Follow {
 }
 
 export const Follow: MessageFns<Follow> = {
-  encode(message: Follow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Follow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.source !== undefined) {
       MirrorPeer.encode(message.source, writer.uint32(10).fork()).join();
     }
@@ -784,8 +786,8 @@ export const Follow: MessageFns<Follow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Follow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Follow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -810,7 +812,7 @@ export const Follow: MessageFns<Follow> = {
               break;
             }
 
-            message.ownMoment = longToNumber(reader.uint64());
+            message.ownMoment = reader.uint64();
             continue;
           }
           case 3: {
@@ -839,7 +841,7 @@ function createBaseBeginDelta(): BeginDelta {
 }
 
 export const BeginDelta: MessageFns<BeginDelta> = {
-  encode(message: BeginDelta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BeginDelta, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.after !== 0) {
       writer.uint32(8).uint64(message.after);
     }
@@ -852,8 +854,8 @@ export const BeginDelta: MessageFns<BeginDelta> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BeginDelta {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BeginDelta {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -870,7 +872,7 @@ export const BeginDelta: MessageFns<BeginDelta> = {
               break;
             }
 
-            message.after = longToNumber(reader.uint64());
+            message.after = reader.uint64();
             continue;
           }
           case 2: {
@@ -907,7 +909,7 @@ function createBaseFinishDelta(): FinishDelta {
 }
 
 export const FinishDelta: MessageFns<FinishDelta> = {
-  encode(message: FinishDelta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: FinishDelta, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.source !== undefined) {
       MirrorPeer.encode(message.source, writer.uint32(10).fork()).join();
     }
@@ -917,8 +919,8 @@ export const FinishDelta: MessageFns<FinishDelta> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): FinishDelta {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): FinishDelta {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -964,7 +966,7 @@ function createBaseMirrorRequest(): MirrorRequest {
 }
 
 export const MirrorRequest: MessageFns<MirrorRequest> = {
-  encode(message: MirrorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MirrorRequest, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.change !== undefined) {
       ChangeMirror.encode(message.change, writer.uint32(10).fork()).join();
     }
@@ -974,8 +976,8 @@ export const MirrorRequest: MessageFns<MirrorRequest> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MirrorRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MirrorRequest {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1000,7 +1002,7 @@ export const MirrorRequest: MessageFns<MirrorRequest> = {
               break;
             }
 
-            message.momentBefore = longToNumber(reader.uint64());
+            message.momentBefore = reader.uint64();
             continue;
           }
         }
@@ -1030,7 +1032,7 @@ function createBaseMirrorReply(): MirrorReply {
 }
 
 export const MirrorReply: MessageFns<MirrorReply> = {
-  encode(message: MirrorReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MirrorReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.row !== undefined) {
       MirrorRow.encode(message.row, writer.uint32(10).fork()).join();
     }
@@ -1058,8 +1060,8 @@ export const MirrorReply: MessageFns<MirrorReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MirrorReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MirrorReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1108,7 +1110,7 @@ export const MirrorReply: MessageFns<MirrorReply> = {
               break;
             }
 
-            message.nowMs = longToNumber(reader.uint64());
+            message.nowMs = reader.uint64();
             continue;
           }
           case 6: {
@@ -1132,7 +1134,7 @@ export const MirrorReply: MessageFns<MirrorReply> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
         }
@@ -1148,18 +1150,7 @@ export const MirrorReply: MessageFns<MirrorReply> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,9 @@
 // source: ringfs/v1/mount_questions.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { Attr, Snapshot } from "./namespace.ts";
 import { QuotaId, QuotaList } from "./usage.ts";
 import {
@@ -121,7 +123,7 @@ function createBaseMountQuestion(): MountQuestion {
 }
 
 export const MountQuestion: MessageFns<MountQuestion> = {
-  encode(message: MountQuestion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MountQuestion, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -157,8 +159,8 @@ export const MountQuestion: MessageFns<MountQuestion> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MountQuestion {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MountQuestion {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -268,7 +270,7 @@ function createBaseMountAnswer(): MountAnswer {
 }
 
 export const MountAnswer: MessageFns<MountAnswer> = {
-  encode(message: MountAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MountAnswer, writer: WireWriter = new WireWriter()): WireWriter {
     switch (message.answer?.$case) {
       case "refusal":
         MountRefusal.encode(message.answer.value, writer.uint32(10).fork()).join();
@@ -304,8 +306,8 @@ export const MountAnswer: MessageFns<MountAnswer> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MountAnswer {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MountAnswer {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -415,7 +417,7 @@ function createBaseMountRefusal(): MountRefusal {
 }
 
 export const MountRefusal: MessageFns<MountRefusal> = {
-  encode(message: MountRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MountRefusal, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -425,8 +427,8 @@ export const MountRefusal: MessageFns<MountRefusal> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MountRefusal {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MountRefusal {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -472,12 +474,12 @@ function createBaseAskAboutMount(): AskAboutMount {
 }
 
 export const AskAboutMount: MessageFns<AskAboutMount> = {
-  encode(_: AskAboutMount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: AskAboutMount, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AskAboutMount {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AskAboutMount {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -503,11 +505,11 @@ export const AskAboutMount: MessageFns<AskAboutMount> = {
 };
 
 function createBaseAboutMount(): AboutMount {
-  return { uid: 0, gid: 0, snapshotDirectory: new Uint8Array(0), hasKey: false };
+  return { uid: 0, gid: 0, snapshotDirectory: EMPTY_BYTES, hasKey: false };
 }
 
 export const AboutMount: MessageFns<AboutMount> = {
-  encode(message: AboutMount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: AboutMount, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -523,8 +525,8 @@ export const AboutMount: MessageFns<AboutMount> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AboutMount {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AboutMount {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -582,11 +584,11 @@ export const AboutMount: MessageFns<AboutMount> = {
 };
 
 function createBaseAskPurge(): AskPurge {
-  return { request: new Uint8Array(0), planned: undefined };
+  return { request: EMPTY_BYTES, planned: undefined };
 }
 
 export const AskPurge: MessageFns<AskPurge> = {
-  encode(message: AskPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: AskPurge, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.request.length !== 0) {
       writer.uint32(10).bytes(message.request);
     }
@@ -596,8 +598,8 @@ export const AskPurge: MessageFns<AskPurge> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AskPurge {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AskPurge {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -622,7 +624,7 @@ export const AskPurge: MessageFns<AskPurge> = {
               break;
             }
 
-            message.planned = longToNumber(reader.uint64());
+            message.planned = reader.uint64();
             continue;
           }
         }
@@ -643,12 +645,12 @@ function createBaseAskAttr(): AskAttr {
 }
 
 export const AskAttr: MessageFns<AskAttr> = {
-  encode(_: AskAttr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: AskAttr, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AskAttr {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AskAttr {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -678,15 +680,15 @@ function createBaseAskLinkCount(): AskLinkCount {
 }
 
 export const AskLinkCount: MessageFns<AskLinkCount> = {
-  encode(message: AskLinkCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: AskLinkCount, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.moment !== undefined) {
       writer.uint32(8).uint64(message.moment);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AskLinkCount {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AskLinkCount {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -703,7 +705,7 @@ export const AskLinkCount: MessageFns<AskLinkCount> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
         }
@@ -724,7 +726,7 @@ function createBaseAskPasts(): AskPasts {
 }
 
 export const AskPasts: MessageFns<AskPasts> = {
-  encode(message: AskPasts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: AskPasts, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.name !== undefined) {
       writer.uint32(10).string(message.name);
     }
@@ -734,8 +736,8 @@ export const AskPasts: MessageFns<AskPasts> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): AskPasts {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): AskPasts {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -781,7 +783,7 @@ function createBasePastsPage(): PastsPage {
 }
 
 export const PastsPage: MessageFns<PastsPage> = {
-  encode(message: PastsPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PastsPage, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.pasts) {
       PastEntrance.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -791,8 +793,8 @@ export const PastsPage: MessageFns<PastsPage> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PastsPage {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PastsPage {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -838,7 +840,7 @@ function createBasePastEntrance(): PastEntrance {
 }
 
 export const PastEntrance: MessageFns<PastEntrance> = {
-  encode(message: PastEntrance, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PastEntrance, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
     }
@@ -848,8 +850,8 @@ export const PastEntrance: MessageFns<PastEntrance> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PastEntrance {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PastEntrance {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -890,18 +892,7 @@ export const PastEntrance: MessageFns<PastEntrance> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

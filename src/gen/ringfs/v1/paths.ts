@@ -5,7 +5,8 @@
 // source: ringfs/v1/paths.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { NoteRestored, SettingKind } from "./namespace.ts";
 
 export interface PathSettingsRequest {
@@ -92,7 +93,7 @@ function createBasePathSettingsRequest(): PathSettingsRequest {
 }
 
 export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
-  encode(message: PathSettingsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PathSettingsRequest, writer: WireWriter = new WireWriter()): WireWriter {
     switch (message.question?.$case) {
       case "find":
         FindSettings.encode(message.question.value, writer.uint32(10).fork()).join();
@@ -113,8 +114,8 @@ export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PathSettingsRequest {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PathSettingsRequest {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -184,7 +185,7 @@ function createBasePathSettingsReply(): PathSettingsReply {
 }
 
 export const PathSettingsReply: MessageFns<PathSettingsReply> = {
-  encode(message: PathSettingsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PathSettingsReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -201,8 +202,8 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PathSettingsReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PathSettingsReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -216,7 +217,7 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -224,7 +225,7 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -266,7 +267,7 @@ function createBaseQuotaRoom(): QuotaRoom {
 }
 
 export const QuotaRoom: MessageFns<QuotaRoom> = {
-  encode(message: QuotaRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: QuotaRoom, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -276,8 +277,8 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): QuotaRoom {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): QuotaRoom {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -294,7 +295,7 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 2: {
@@ -302,7 +303,7 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
               break;
             }
 
-            message.freeBytes = longToNumber(reader.uint64());
+            message.freeBytes = reader.uint64();
             continue;
           }
         }
@@ -323,15 +324,15 @@ function createBaseFindSettings(): FindSettings {
 }
 
 export const FindSettings: MessageFns<FindSettings> = {
-  encode(message: FindSettings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: FindSettings, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): FindSettings {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): FindSettings {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -348,7 +349,7 @@ export const FindSettings: MessageFns<FindSettings> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
         }
@@ -369,7 +370,7 @@ function createBaseMountedDirectories(): MountedDirectories {
 }
 
 export const MountedDirectories: MessageFns<MountedDirectories> = {
-  encode(message: MountedDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: MountedDirectories, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -380,8 +381,8 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): MountedDirectories {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): MountedDirectories {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -395,7 +396,7 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -403,7 +404,7 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -429,7 +430,7 @@ function createBasePlanReplacement(): PlanReplacement {
 }
 
 export const PlanReplacement: MessageFns<PlanReplacement> = {
-  encode(message: PlanReplacement, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PlanReplacement, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.present !== 0) {
       writer.uint32(8).uint64(message.present);
     }
@@ -439,8 +440,8 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PlanReplacement {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PlanReplacement {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -457,7 +458,7 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
               break;
             }
 
-            message.present = longToNumber(reader.uint64());
+            message.present = reader.uint64();
             continue;
           }
           case 2: {
@@ -465,7 +466,7 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
               break;
             }
 
-            message.copy = longToNumber(reader.uint64());
+            message.copy = reader.uint64();
             continue;
           }
         }
@@ -495,7 +496,7 @@ function createBaseHandOver(): HandOver {
 }
 
 export const HandOver: MessageFns<HandOver> = {
-  encode(message: HandOver, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HandOver, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.top !== 0) {
       writer.uint32(8).uint64(message.top);
     }
@@ -523,8 +524,8 @@ export const HandOver: MessageFns<HandOver> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HandOver {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HandOver {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -541,7 +542,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.top = longToNumber(reader.uint64());
+            message.top = reader.uint64();
             continue;
           }
           case 2: {
@@ -549,7 +550,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.original = longToNumber(reader.uint64());
+            message.original = reader.uint64();
             continue;
           }
           case 3: {
@@ -557,7 +558,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
           case 4: {
@@ -565,7 +566,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.aside = longToNumber(reader.uint64());
+            message.aside = reader.uint64();
             continue;
           }
           case 5: {
@@ -589,7 +590,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.staging = longToNumber(reader.uint64());
+            message.staging = reader.uint64();
             continue;
           }
           case 130: {
@@ -618,7 +619,7 @@ function createBaseHandedSetting(): HandedSetting {
 }
 
 export const HandedSetting: MessageFns<HandedSetting> = {
-  encode(message: HandedSetting, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HandedSetting, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -634,8 +635,8 @@ export const HandedSetting: MessageFns<HandedSetting> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HandedSetting {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HandedSetting {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -692,18 +693,7 @@ export const HandedSetting: MessageFns<HandedSetting> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,9 @@
 // source: ringfs/v1/raft.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 
 export const EntryType = { UNSPECIFIED: 0, NORMAL: 1, CONF_CHANGE: 2 } as const;
 
@@ -257,11 +259,11 @@ export interface SnapshotDone {
 }
 
 function createBaseRaftEntry(): RaftEntry {
-  return { term: 0, index: 0, type: 0, data: new Uint8Array(0) };
+  return { term: 0, index: 0, type: 0, data: EMPTY_BYTES };
 }
 
 export const RaftEntry: MessageFns<RaftEntry> = {
-  encode(message: RaftEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftEntry, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.term !== 0) {
       writer.uint32(8).uint64(message.term);
     }
@@ -277,8 +279,8 @@ export const RaftEntry: MessageFns<RaftEntry> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftEntry {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftEntry {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -295,7 +297,7 @@ export const RaftEntry: MessageFns<RaftEntry> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = reader.uint64();
             continue;
           }
           case 2: {
@@ -303,7 +305,7 @@ export const RaftEntry: MessageFns<RaftEntry> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 3: {
@@ -348,7 +350,7 @@ function createBaseRaftConfState(): RaftConfState {
 }
 
 export const RaftConfState: MessageFns<RaftConfState> = {
-  encode(message: RaftConfState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftConfState, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.voters) {
       writer.uint32(10).string(v!);
     }
@@ -373,8 +375,8 @@ export const RaftConfState: MessageFns<RaftConfState> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftConfState {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftConfState {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -460,7 +462,7 @@ function createBaseRaftMemberAddress(): RaftMemberAddress {
 }
 
 export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
-  encode(message: RaftMemberAddress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftMemberAddress, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -473,8 +475,8 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftMemberAddress {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftMemberAddress {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -507,7 +509,7 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
               break;
             }
 
-            message.admittedAt = longToNumber(reader.uint64());
+            message.admittedAt = reader.uint64();
             continue;
           }
         }
@@ -528,7 +530,7 @@ function createBaseRaftAdmission(): RaftAdmission {
 }
 
 export const RaftAdmission: MessageFns<RaftAdmission> = {
-  encode(message: RaftAdmission, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftAdmission, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.admittedAt !== 0) {
       writer.uint32(8).uint64(message.admittedAt);
     }
@@ -544,8 +546,8 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftAdmission {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftAdmission {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -562,7 +564,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.admittedAt = longToNumber(reader.uint64());
+            message.admittedAt = reader.uint64();
             continue;
           }
           case 2: {
@@ -570,7 +572,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 3: {
@@ -578,7 +580,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = reader.uint64();
             continue;
           }
           case 4: {
@@ -607,7 +609,7 @@ function createBaseRaftSnapshotMeta(): RaftSnapshotMeta {
 }
 
 export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
-  encode(message: RaftSnapshotMeta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftSnapshotMeta, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -623,8 +625,8 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftSnapshotMeta {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftSnapshotMeta {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -641,7 +643,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 2: {
@@ -649,7 +651,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = reader.uint64();
             continue;
           }
           case 3: {
@@ -665,7 +667,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.stateHash = longToNumber(reader.uint64());
+            message.stateHash = reader.uint64();
             continue;
           }
         }
@@ -686,7 +688,7 @@ function createBaseRaftStateHash(): RaftStateHash {
 }
 
 export const RaftStateHash: MessageFns<RaftStateHash> = {
-  encode(message: RaftStateHash, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftStateHash, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -696,8 +698,8 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftStateHash {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftStateHash {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -714,7 +716,7 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 2: {
@@ -722,7 +724,7 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
               break;
             }
 
-            message.hash = longToNumber(reader.uint64());
+            message.hash = reader.uint64();
             continue;
           }
         }
@@ -764,7 +766,7 @@ function createBaseRaftMessage(): RaftMessage {
 }
 
 export const RaftMessage: MessageFns<RaftMessage> = {
-  encode(message: RaftMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftMessage, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.type !== 0) {
       writer.uint32(8).int32(message.type);
     }
@@ -828,8 +830,8 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftMessage {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftMessage {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -870,7 +872,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = reader.uint64();
             continue;
           }
           case 5: {
@@ -878,7 +880,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.logTerm = longToNumber(reader.uint64());
+            message.logTerm = reader.uint64();
             continue;
           }
           case 6: {
@@ -886,7 +888,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 7: {
@@ -894,7 +896,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.commit = longToNumber(reader.uint64());
+            message.commit = reader.uint64();
             continue;
           }
           case 8: {
@@ -918,7 +920,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.rejectHint = longToNumber(reader.uint64());
+            message.rejectHint = reader.uint64();
             continue;
           }
           case 11: {
@@ -926,7 +928,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.rejectHintTerm = longToNumber(reader.uint64());
+            message.rejectHintTerm = reader.uint64();
             continue;
           }
           case 12: {
@@ -942,7 +944,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.context = longToNumber(reader.uint64());
+            message.context = reader.uint64();
             continue;
           }
           case 15: {
@@ -990,7 +992,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.admittedAt = longToNumber(reader.uint64());
+            message.admittedAt = reader.uint64();
             continue;
           }
           case 26: {
@@ -1019,7 +1021,7 @@ function createBaseRaftRoom(): RaftRoom {
 }
 
 export const RaftRoom: MessageFns<RaftRoom> = {
-  encode(message: RaftRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftRoom, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.bytes !== 0) {
       writer.uint32(8).sint64(message.bytes);
     }
@@ -1032,8 +1034,8 @@ export const RaftRoom: MessageFns<RaftRoom> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftRoom {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftRoom {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1050,7 +1052,7 @@ export const RaftRoom: MessageFns<RaftRoom> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.sint64());
+            message.bytes = reader.sint64();
             continue;
           }
           case 2: {
@@ -1058,7 +1060,7 @@ export const RaftRoom: MessageFns<RaftRoom> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 3: {
@@ -1094,7 +1096,7 @@ function createBaseRaftSender(): RaftSender {
 }
 
 export const RaftSender: MessageFns<RaftSender> = {
-  encode(message: RaftSender, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftSender, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.levelMax !== 0) {
       writer.uint32(8).uint32(message.levelMax);
     }
@@ -1116,8 +1118,8 @@ export const RaftSender: MessageFns<RaftSender> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftSender {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftSender {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1158,7 +1160,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.epochIndex = longToNumber(reader.uint64());
+            message.epochIndex = reader.uint64();
             continue;
           }
           case 5: {
@@ -1166,7 +1168,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.loadedIndex = longToNumber(reader.uint64());
+            message.loadedIndex = reader.uint64();
             continue;
           }
           case 6: {
@@ -1174,7 +1176,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.admittedThrough = longToNumber(reader.uint64());
+            message.admittedThrough = reader.uint64();
             continue;
           }
         }
@@ -1195,15 +1197,15 @@ function createBaseRaftSilence(): RaftSilence {
 }
 
 export const RaftSilence: MessageFns<RaftSilence> = {
-  encode(message: RaftSilence, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftSilence, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.sessions) {
       RaftSilentSession.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftSilence {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftSilence {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1241,7 +1243,7 @@ function createBaseRaftSilentSession(): RaftSilentSession {
 }
 
 export const RaftSilentSession: MessageFns<RaftSilentSession> = {
-  encode(message: RaftSilentSession, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftSilentSession, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1251,8 +1253,8 @@ export const RaftSilentSession: MessageFns<RaftSilentSession> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftSilentSession {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftSilentSession {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1269,7 +1271,7 @@ export const RaftSilentSession: MessageFns<RaftSilentSession> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 2: {
@@ -1298,7 +1300,7 @@ function createBaseRaftEnvelope(): RaftEnvelope {
 }
 
 export const RaftEnvelope: MessageFns<RaftEnvelope> = {
-  encode(message: RaftEnvelope, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftEnvelope, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1317,8 +1319,8 @@ export const RaftEnvelope: MessageFns<RaftEnvelope> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftEnvelope {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftEnvelope {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1388,7 +1390,7 @@ function createBaseRaftAuditProgress(): RaftAuditProgress {
 }
 
 export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
-  encode(message: RaftAuditProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RaftAuditProgress, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -1404,8 +1406,8 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftAuditProgress {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftAuditProgress {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1422,7 +1424,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 2: {
@@ -1438,7 +1440,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.hash = longToNumber(reader.uint64());
+            message.hash = reader.uint64();
             continue;
           }
           case 4: {
@@ -1446,7 +1448,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.endedMs = longToNumber(reader.uint64());
+            message.endedMs = reader.uint64();
             continue;
           }
         }
@@ -1467,12 +1469,12 @@ function createBaseRaftAck(): RaftAck {
 }
 
 export const RaftAck: MessageFns<RaftAck> = {
-  encode(_: RaftAck, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: RaftAck, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RaftAck {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RaftAck {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1502,7 +1504,7 @@ function createBaseSnapshotPart(): SnapshotPart {
 }
 
 export const SnapshotPart: MessageFns<SnapshotPart> = {
-  encode(message: SnapshotPart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SnapshotPart, writer: WireWriter = new WireWriter()): WireWriter {
     switch (message.body?.$case) {
       case "header":
         SnapshotHeader.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -1517,8 +1519,8 @@ export const SnapshotPart: MessageFns<SnapshotPart> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotPart {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SnapshotPart {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1572,7 +1574,7 @@ function createBaseSnapshotHeader(): SnapshotHeader {
 }
 
 export const SnapshotHeader: MessageFns<SnapshotHeader> = {
-  encode(message: SnapshotHeader, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SnapshotHeader, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1594,8 +1596,8 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotHeader {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SnapshotHeader {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1628,7 +1630,7 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
               break;
             }
 
-            message.term = longToNumber(reader.uint64());
+            message.term = reader.uint64();
             continue;
           }
           case 4: {
@@ -1673,7 +1675,7 @@ function createBaseSnapshotRows(): SnapshotRows {
 }
 
 export const SnapshotRows: MessageFns<SnapshotRows> = {
-  encode(message: SnapshotRows, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SnapshotRows, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.keys) {
       writer.uint32(10).bytes(v!);
     }
@@ -1683,8 +1685,8 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotRows {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SnapshotRows {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1726,11 +1728,11 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
 };
 
 function createBaseSnapshotTrailer(): SnapshotTrailer {
-  return { rows: 0, sha256: new Uint8Array(0) };
+  return { rows: 0, sha256: EMPTY_BYTES };
 }
 
 export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
-  encode(message: SnapshotTrailer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SnapshotTrailer, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.rows !== 0) {
       writer.uint32(8).uint64(message.rows);
     }
@@ -1740,8 +1742,8 @@ export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotTrailer {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SnapshotTrailer {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1758,7 +1760,7 @@ export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
               break;
             }
 
-            message.rows = longToNumber(reader.uint64());
+            message.rows = reader.uint64();
             continue;
           }
           case 2: {
@@ -1787,7 +1789,7 @@ function createBaseSnapshotDone(): SnapshotDone {
 }
 
 export const SnapshotDone: MessageFns<SnapshotDone> = {
-  encode(message: SnapshotDone, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SnapshotDone, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.ok !== false) {
       writer.uint32(8).bool(message.ok);
     }
@@ -1797,8 +1799,8 @@ export const SnapshotDone: MessageFns<SnapshotDone> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotDone {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SnapshotDone {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1839,18 +1841,7 @@ export const SnapshotDone: MessageFns<SnapshotDone> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

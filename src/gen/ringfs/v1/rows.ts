@@ -5,7 +5,9 @@
 // source: ringfs/v1/rows.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import {
   BlockNodeInfo,
   BlockNodeMode,
@@ -335,7 +337,7 @@ function createBaseClusterRow(): ClusterRow {
 }
 
 export const ClusterRow: MessageFns<ClusterRow> = {
-  encode(message: ClusterRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ClusterRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -372,8 +374,8 @@ export const ClusterRow: MessageFns<ClusterRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ClusterRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ClusterRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -422,7 +424,7 @@ export const ClusterRow: MessageFns<ClusterRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 6: {
@@ -470,7 +472,7 @@ export const ClusterRow: MessageFns<ClusterRow> = {
               break;
             }
 
-            message.firstGuardedIno = longToNumber(reader.uint64());
+            message.firstGuardedIno = reader.uint64();
             continue;
           }
         }
@@ -491,7 +493,7 @@ function createBaseEpoch(): Epoch {
 }
 
 export const Epoch: MessageFns<Epoch> = {
-  encode(message: Epoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Epoch, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -501,8 +503,8 @@ export const Epoch: MessageFns<Epoch> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Epoch {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Epoch {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -527,7 +529,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
         }
@@ -548,7 +550,7 @@ function createBaseCountersRow(): CountersRow {
 }
 
 export const CountersRow: MessageFns<CountersRow> = {
-  encode(message: CountersRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CountersRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.nextIno !== 0) {
       writer.uint32(8).uint64(message.nextIno);
     }
@@ -570,8 +572,8 @@ export const CountersRow: MessageFns<CountersRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CountersRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CountersRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -588,7 +590,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.nextIno = longToNumber(reader.uint64());
+            message.nextIno = reader.uint64();
             continue;
           }
           case 2: {
@@ -596,7 +598,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.inodes = longToNumber(reader.uint64());
+            message.inodes = reader.uint64();
             continue;
           }
           case 3: {
@@ -604,7 +606,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.allocatedBytes = longToNumber(reader.uint64());
+            message.allocatedBytes = reader.uint64();
             continue;
           }
           case 4: {
@@ -612,7 +614,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 5: {
@@ -620,7 +622,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.blockBytes = longToNumber(reader.uint64());
+            message.blockBytes = reader.uint64();
             continue;
           }
           case 6: {
@@ -628,7 +630,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.reservedBytes = longToNumber(reader.uint64());
+            message.reservedBytes = reader.uint64();
             continue;
           }
         }
@@ -649,7 +651,7 @@ function createBaseXattrNamesRow(): XattrNamesRow {
 }
 
 export const XattrNamesRow: MessageFns<XattrNamesRow> = {
-  encode(message: XattrNamesRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: XattrNamesRow, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -659,8 +661,8 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): XattrNamesRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): XattrNamesRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -685,7 +687,7 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -702,11 +704,11 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
 };
 
 function createBaseXattrRow(): XattrRow {
-  return { value: new Uint8Array(0), version: 0 };
+  return { value: EMPTY_BYTES, version: 0 };
 }
 
 export const XattrRow: MessageFns<XattrRow> = {
-  encode(message: XattrRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: XattrRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.value.length !== 0) {
       writer.uint32(10).bytes(message.value);
     }
@@ -716,8 +718,8 @@ export const XattrRow: MessageFns<XattrRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): XattrRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): XattrRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -742,7 +744,7 @@ export const XattrRow: MessageFns<XattrRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -759,11 +761,11 @@ export const XattrRow: MessageFns<XattrRow> = {
 };
 
 function createBaseBitmapRow(): BitmapRow {
-  return { bits: new Uint8Array(0), version: 0 };
+  return { bits: EMPTY_BYTES, version: 0 };
 }
 
 export const BitmapRow: MessageFns<BitmapRow> = {
-  encode(message: BitmapRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BitmapRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.bits.length !== 0) {
       writer.uint32(10).bytes(message.bits);
     }
@@ -773,8 +775,8 @@ export const BitmapRow: MessageFns<BitmapRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BitmapRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BitmapRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -799,7 +801,7 @@ export const BitmapRow: MessageFns<BitmapRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -829,7 +831,7 @@ function createBaseBlockRow(): BlockRow {
 }
 
 export const BlockRow: MessageFns<BlockRow> = {
-  encode(message: BlockRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.refs !== 0) {
       writer.uint32(8).uint64(message.refs);
     }
@@ -857,8 +859,8 @@ export const BlockRow: MessageFns<BlockRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -875,7 +877,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.refs = longToNumber(reader.uint64());
+            message.refs = reader.uint64();
             continue;
           }
           case 2: {
@@ -891,7 +893,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.condemnedAt = longToNumber(reader.uint64());
+            message.condemnedAt = reader.uint64();
             continue;
           }
           case 4: {
@@ -899,7 +901,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 5: {
@@ -907,7 +909,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.fence = longToNumber(reader.uint64());
+            message.fence = reader.uint64();
             continue;
           }
           case 6: {
@@ -923,7 +925,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.born = longToNumber(reader.uint64());
+            message.born = reader.uint64();
             continue;
           }
           case 8: {
@@ -931,7 +933,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.holds = longToNumber(reader.uint64());
+            message.holds = reader.uint64();
             continue;
           }
         }
@@ -952,7 +954,7 @@ function createBasePackUse(): PackUse {
 }
 
 export const PackUse: MessageFns<PackUse> = {
-  encode(message: PackUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PackUse, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.usedBytes !== 0) {
       writer.uint32(8).uint64(message.usedBytes);
     }
@@ -969,8 +971,8 @@ export const PackUse: MessageFns<PackUse> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PackUse {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PackUse {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -987,12 +989,12 @@ export const PackUse: MessageFns<PackUse> = {
               break;
             }
 
-            message.usedBytes = longToNumber(reader.uint64());
+            message.usedBytes = reader.uint64();
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -1000,7 +1002,7 @@ export const PackUse: MessageFns<PackUse> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -1034,15 +1036,15 @@ function createBaseSparsePackRow(): SparsePackRow {
 }
 
 export const SparsePackRow: MessageFns<SparsePackRow> = {
-  encode(message: SparsePackRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SparsePackRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.version !== 0) {
       writer.uint32(8).uint64(message.version);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SparsePackRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SparsePackRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1059,7 +1061,7 @@ export const SparsePackRow: MessageFns<SparsePackRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -1080,7 +1082,7 @@ function createBaseCondemnedRow(): CondemnedRow {
 }
 
 export const CondemnedRow: MessageFns<CondemnedRow> = {
-  encode(message: CondemnedRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CondemnedRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.length !== 0) {
       writer.uint32(8).uint32(message.length);
     }
@@ -1090,8 +1092,8 @@ export const CondemnedRow: MessageFns<CondemnedRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CondemnedRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CondemnedRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1116,7 +1118,7 @@ export const CondemnedRow: MessageFns<CondemnedRow> = {
               break;
             }
 
-            message.markedAt = longToNumber(reader.uint64());
+            message.markedAt = reader.uint64();
             continue;
           }
         }
@@ -1137,7 +1139,7 @@ function createBaseReclaimRow(): ReclaimRow {
 }
 
 export const ReclaimRow: MessageFns<ReclaimRow> = {
-  encode(message: ReclaimRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReclaimRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.floor !== 0) {
       writer.uint32(8).uint64(message.floor);
     }
@@ -1153,8 +1155,8 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ReclaimRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ReclaimRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1171,7 +1173,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.floor = longToNumber(reader.uint64());
+            message.floor = reader.uint64();
             continue;
           }
           case 2: {
@@ -1179,7 +1181,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.droppedBlocks = longToNumber(reader.uint64());
+            message.droppedBlocks = reader.uint64();
             continue;
           }
           case 3: {
@@ -1187,7 +1189,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.droppedBytes = longToNumber(reader.uint64());
+            message.droppedBytes = reader.uint64();
             continue;
           }
           case 4: {
@@ -1195,7 +1197,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -1214,7 +1216,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
 function createBaseSessionRow(): SessionRow {
   return {
     client: "",
-    nonce: new Uint8Array(0),
+    nonce: EMPTY_BYTES,
     opened: undefined,
     ackedBelow: 0,
     nextSequence: 0,
@@ -1225,7 +1227,7 @@ function createBaseSessionRow(): SessionRow {
 }
 
 export const SessionRow: MessageFns<SessionRow> = {
-  encode(message: SessionRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SessionRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.client !== "") {
       writer.uint32(10).string(message.client);
     }
@@ -1253,8 +1255,8 @@ export const SessionRow: MessageFns<SessionRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SessionRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SessionRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1295,7 +1297,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.ackedBelow = longToNumber(reader.uint64());
+            message.ackedBelow = reader.uint64();
             continue;
           }
           case 5: {
@@ -1303,7 +1305,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.nextSequence = longToNumber(reader.uint64());
+            message.nextSequence = reader.uint64();
             continue;
           }
           case 6: {
@@ -1311,7 +1313,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 10: {
@@ -1348,15 +1350,15 @@ function createBaseNonceRow(): NonceRow {
 }
 
 export const NonceRow: MessageFns<NonceRow> = {
-  encode(message: NonceRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NonceRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): NonceRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): NonceRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1373,7 +1375,7 @@ export const NonceRow: MessageFns<NonceRow> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
         }
@@ -1394,7 +1396,7 @@ function createBaseOrphanRow(): OrphanRow {
 }
 
 export const OrphanRow: MessageFns<OrphanRow> = {
-  encode(message: OrphanRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: OrphanRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.type !== 0) {
       writer.uint32(8).uint32(message.type);
     }
@@ -1407,8 +1409,8 @@ export const OrphanRow: MessageFns<OrphanRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): OrphanRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): OrphanRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1433,7 +1435,7 @@ export const OrphanRow: MessageFns<OrphanRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 3: {
@@ -1462,7 +1464,7 @@ function createBaseBlockNodeRow(): BlockNodeRow {
 }
 
 export const BlockNodeRow: MessageFns<BlockNodeRow> = {
-  encode(message: BlockNodeRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BlockNodeRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.node !== undefined) {
       BlockNodeInfo.encode(message.node, writer.uint32(10).fork()).join();
     }
@@ -1478,8 +1480,8 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): BlockNodeRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1504,7 +1506,7 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 3: {
@@ -1520,7 +1522,7 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
               break;
             }
 
-            message.placedAt = longToNumber(reader.uint64());
+            message.placedAt = reader.uint64();
             continue;
           }
         }
@@ -1541,7 +1543,7 @@ function createBaseLockRow(): LockRow {
 }
 
 export const LockRow: MessageFns<LockRow> = {
-  encode(message: LockRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LockRow, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.held) {
       LockEntry.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1554,8 +1556,8 @@ export const LockRow: MessageFns<LockRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LockRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LockRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1588,7 +1590,7 @@ export const LockRow: MessageFns<LockRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
         }
@@ -1609,7 +1611,7 @@ function createBaseLockEntry(): LockEntry {
 }
 
 export const LockEntry: MessageFns<LockEntry> = {
-  encode(message: LockEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LockEntry, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1634,8 +1636,8 @@ export const LockEntry: MessageFns<LockEntry> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LockEntry {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LockEntry {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1652,7 +1654,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 2: {
@@ -1660,7 +1662,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.owner = longToNumber(reader.uint64());
+            message.owner = reader.uint64();
             continue;
           }
           case 3: {
@@ -1700,7 +1702,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.ticket = longToNumber(reader.uint64());
+            message.ticket = reader.uint64();
             continue;
           }
         }
@@ -1721,7 +1723,7 @@ function createBaseLockedInodesRow(): LockedInodesRow {
 }
 
 export const LockedInodesRow: MessageFns<LockedInodesRow> = {
-  encode(message: LockedInodesRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LockedInodesRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -1732,8 +1734,8 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LockedInodesRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LockedInodesRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1747,7 +1749,7 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -1755,7 +1757,7 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -1781,7 +1783,7 @@ function createBaseLockWaiterRow(): LockWaiterRow {
 }
 
 export const LockWaiterRow: MessageFns<LockWaiterRow> = {
-  encode(message: LockWaiterRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LockWaiterRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -1792,8 +1794,8 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LockWaiterRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LockWaiterRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1807,7 +1809,7 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -1815,7 +1817,7 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -1841,7 +1843,7 @@ function createBaseDelegationRow(): DelegationRow {
 }
 
 export const DelegationRow: MessageFns<DelegationRow> = {
-  encode(message: DelegationRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DelegationRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1851,8 +1853,8 @@ export const DelegationRow: MessageFns<DelegationRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DelegationRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DelegationRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1869,7 +1871,7 @@ export const DelegationRow: MessageFns<DelegationRow> = {
               break;
             }
 
-            message.session = longToNumber(reader.uint64());
+            message.session = reader.uint64();
             continue;
           }
           case 2: {
@@ -1877,7 +1879,7 @@ export const DelegationRow: MessageFns<DelegationRow> = {
               break;
             }
 
-            message.epoch = longToNumber(reader.uint64());
+            message.epoch = reader.uint64();
             continue;
           }
         }
@@ -1898,7 +1900,7 @@ function createBaseSessionGrantsRow(): SessionGrantsRow {
 }
 
 export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
-  encode(message: SessionGrantsRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: SessionGrantsRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.delegated.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.delegated) {
@@ -1912,8 +1914,8 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): SessionGrantsRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): SessionGrantsRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1927,7 +1929,7 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.delegated.push(longToNumber(reader.uint64()));
+              message.delegated.push(reader.uint64());
 
               continue;
             }
@@ -1935,7 +1937,7 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.delegated.push(longToNumber(reader.uint64()));
+                message.delegated.push(reader.uint64());
               }
 
               continue;
@@ -1981,7 +1983,7 @@ function createBaseHistoryRow(): HistoryRow {
 }
 
 export const HistoryRow: MessageFns<HistoryRow> = {
-  encode(message: HistoryRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HistoryRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.lastMoment !== 0) {
       writer.uint32(8).uint64(message.lastMoment);
     }
@@ -2018,8 +2020,8 @@ export const HistoryRow: MessageFns<HistoryRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HistoryRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HistoryRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2036,7 +2038,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.lastMoment = longToNumber(reader.uint64());
+            message.lastMoment = reader.uint64();
             continue;
           }
           case 2: {
@@ -2060,7 +2062,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.pastRows = longToNumber(reader.uint64());
+            message.pastRows = reader.uint64();
             continue;
           }
           case 5: {
@@ -2068,7 +2070,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.heldBytes = longToNumber(reader.uint64());
+            message.heldBytes = reader.uint64();
             continue;
           }
           case 6: {
@@ -2076,7 +2078,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.version = longToNumber(reader.uint64());
+            message.version = reader.uint64();
             continue;
           }
           case 7: {
@@ -2092,7 +2094,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.moments = longToNumber(reader.uint64());
+            message.moments = reader.uint64();
             continue;
           }
           case 9: {
@@ -2108,7 +2110,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.orderedFrom = longToNumber(reader.uint64());
+            message.orderedFrom = reader.uint64();
             continue;
           }
           case 20: {
@@ -2116,7 +2118,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.journalBytes = longToNumber(reader.uint64());
+            message.journalBytes = reader.uint64();
             continue;
           }
         }
@@ -2137,15 +2139,15 @@ function createBaseRetentionsRow(): RetentionsRow {
 }
 
 export const RetentionsRow: MessageFns<RetentionsRow> = {
-  encode(message: RetentionsRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RetentionsRow, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.retentions) {
       Retention.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RetentionsRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RetentionsRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2183,7 +2185,7 @@ function createBaseStamp(): Stamp {
 }
 
 export const Stamp: MessageFns<Stamp> = {
-  encode(message: Stamp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Stamp, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.born !== 0) {
       writer.uint32(800).uint64(message.born);
     }
@@ -2199,8 +2201,8 @@ export const Stamp: MessageFns<Stamp> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Stamp {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Stamp {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2217,7 +2219,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.born = longToNumber(reader.uint64());
+            message.born = reader.uint64();
             continue;
           }
           case 101: {
@@ -2225,7 +2227,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.kept = longToNumber(reader.uint64());
+            message.kept = reader.uint64();
             continue;
           }
           case 110: {
@@ -2233,7 +2235,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.noted = longToNumber(reader.uint64());
+            message.noted = reader.uint64();
             continue;
           }
           case 111: {
@@ -2262,7 +2264,7 @@ function createBaseHoldRow(): HoldRow {
 }
 
 export const HoldRow: MessageFns<HoldRow> = {
-  encode(message: HoldRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HoldRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.born !== 0) {
       writer.uint32(8).uint64(message.born);
     }
@@ -2272,8 +2274,8 @@ export const HoldRow: MessageFns<HoldRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HoldRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HoldRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2290,7 +2292,7 @@ export const HoldRow: MessageFns<HoldRow> = {
               break;
             }
 
-            message.born = longToNumber(reader.uint64());
+            message.born = reader.uint64();
             continue;
           }
           case 2: {
@@ -2298,7 +2300,7 @@ export const HoldRow: MessageFns<HoldRow> = {
               break;
             }
 
-            message.died = longToNumber(reader.uint64());
+            message.died = reader.uint64();
             continue;
           }
         }
@@ -2319,7 +2321,7 @@ function createBaseGuardRow(): GuardRow {
 }
 
 export const GuardRow: MessageFns<GuardRow> = {
-  encode(message: GuardRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GuardRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2332,8 +2334,8 @@ export const GuardRow: MessageFns<GuardRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): GuardRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): GuardRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2350,7 +2352,7 @@ export const GuardRow: MessageFns<GuardRow> = {
               break;
             }
 
-            message.died = longToNumber(reader.uint64());
+            message.died = reader.uint64();
             continue;
           }
           case 2: {
@@ -2387,7 +2389,7 @@ function createBaseEndedQuotaRow(): EndedQuotaRow {
 }
 
 export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
-  encode(message: EndedQuotaRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: EndedQuotaRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2400,8 +2402,8 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): EndedQuotaRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): EndedQuotaRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2418,7 +2420,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.died = longToNumber(reader.uint64());
+            message.died = reader.uint64();
             continue;
           }
           case 2: {
@@ -2426,7 +2428,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
+            message.bytes = reader.uint64();
             continue;
           }
           case 3: {
@@ -2434,7 +2436,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.files = longToNumber(reader.uint64());
+            message.files = reader.uint64();
             continue;
           }
         }
@@ -2455,7 +2457,7 @@ function createBaseRestoredRow(): RestoredRow {
 }
 
 export const RestoredRow: MessageFns<RestoredRow> = {
-  encode(message: RestoredRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: RestoredRow, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2465,8 +2467,8 @@ export const RestoredRow: MessageFns<RestoredRow> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RestoredRow {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): RestoredRow {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2483,7 +2485,7 @@ export const RestoredRow: MessageFns<RestoredRow> = {
               break;
             }
 
-            message.died = longToNumber(reader.uint64());
+            message.died = reader.uint64();
             continue;
           }
           case 2: {
@@ -2507,18 +2509,7 @@ export const RestoredRow: MessageFns<RestoredRow> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

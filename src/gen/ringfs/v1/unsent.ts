@@ -5,7 +5,9 @@
 // source: ringfs/v1/unsent.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { Attr, Chunk, ClientRights, CommitOk, KnownCluster, Op, Time } from "./namespace.ts";
 
 export interface Unsent {
@@ -75,7 +77,7 @@ function createBaseUnsent(): Unsent {
 }
 
 export const Unsent: MessageFns<Unsent> = {
-  encode(message: Unsent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Unsent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -97,8 +99,8 @@ export const Unsent: MessageFns<Unsent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Unsent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Unsent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -176,15 +178,15 @@ function createBaseUnsentBatch(): UnsentBatch {
 }
 
 export const UnsentBatch: MessageFns<UnsentBatch> = {
-  encode(message: UnsentBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: UnsentBatch, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.changes) {
       UnsentChange.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): UnsentBatch {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): UnsentBatch {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -236,7 +238,7 @@ function createBaseUnsentChange(): UnsentChange {
 }
 
 export const UnsentChange: MessageFns<UnsentChange> = {
-  encode(message: UnsentChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: UnsentChange, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -279,8 +281,8 @@ export const UnsentChange: MessageFns<UnsentChange> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): UnsentChange {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): UnsentChange {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -313,7 +315,7 @@ export const UnsentChange: MessageFns<UnsentChange> = {
               break;
             }
 
-            message.uploadedAt = longToNumber(reader.uint64());
+            message.uploadedAt = reader.uint64();
             continue;
           }
           case 4: {
@@ -410,11 +412,11 @@ export const UnsentChange: MessageFns<UnsentChange> = {
 };
 
 function createBaseUnsentName(): UnsentName {
-  return { parent: 0, name: new Uint8Array(0), ino: 0 };
+  return { parent: 0, name: EMPTY_BYTES, ino: 0 };
 }
 
 export const UnsentName: MessageFns<UnsentName> = {
-  encode(message: UnsentName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: UnsentName, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -427,8 +429,8 @@ export const UnsentName: MessageFns<UnsentName> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): UnsentName {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): UnsentName {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -445,7 +447,7 @@ export const UnsentName: MessageFns<UnsentName> = {
               break;
             }
 
-            message.parent = longToNumber(reader.uint64());
+            message.parent = reader.uint64();
             continue;
           }
           case 2: {
@@ -461,7 +463,7 @@ export const UnsentName: MessageFns<UnsentName> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
         }
@@ -482,7 +484,7 @@ function createBaseUnsentXattrs(): UnsentXattrs {
 }
 
 export const UnsentXattrs: MessageFns<UnsentXattrs> = {
-  encode(message: UnsentXattrs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: UnsentXattrs, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -492,8 +494,8 @@ export const UnsentXattrs: MessageFns<UnsentXattrs> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): UnsentXattrs {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): UnsentXattrs {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -539,7 +541,7 @@ function createBaseUnsentBase(): UnsentBase {
 }
 
 export const UnsentBase: MessageFns<UnsentBase> = {
-  encode(message: UnsentBase, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: UnsentBase, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.attr !== undefined) {
       Attr.encode(message.attr, writer.uint32(10).fork()).join();
     }
@@ -552,8 +554,8 @@ export const UnsentBase: MessageFns<UnsentBase> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): UnsentBase {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): UnsentBase {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -602,18 +604,7 @@ export const UnsentBase: MessageFns<UnsentBase> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }

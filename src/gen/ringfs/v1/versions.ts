@@ -5,7 +5,9 @@
 // source: ringfs/v1/versions.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { WireReader } from "../../../base/wire-reader.ts";
+import { WireWriter } from "../../../base/wire-writer.ts";
 import { Descent } from "./descent.ts";
 import { Author } from "./journal.ts";
 import { LastBackup } from "./last_backups.ts";
@@ -231,7 +233,7 @@ function createBaseReadVersions(): ReadVersions {
 }
 
 export const ReadVersions: MessageFns<ReadVersions> = {
-  encode(message: ReadVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReadVersions, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -258,8 +260,8 @@ export const ReadVersions: MessageFns<ReadVersions> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ReadVersions {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ReadVersions {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -345,7 +347,7 @@ function createBaseVisitor(): Visitor {
 }
 
 export const Visitor: MessageFns<Visitor> = {
-  encode(message: Visitor, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Visitor, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.root !== 0) {
       writer.uint32(8).uint64(message.root);
     }
@@ -358,8 +360,8 @@ export const Visitor: MessageFns<Visitor> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Visitor {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Visitor {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -376,7 +378,7 @@ export const Visitor: MessageFns<Visitor> = {
               break;
             }
 
-            message.root = longToNumber(reader.uint64());
+            message.root = reader.uint64();
             continue;
           }
           case 2: {
@@ -413,7 +415,7 @@ function createBaseReadVersionsReply(): ReadVersionsReply {
 }
 
 export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
-  encode(message: ReadVersionsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReadVersionsReply, writer: WireWriter = new WireWriter()): WireWriter {
     switch (message.answer?.$case) {
       case "versions":
         VersionsPage.encode(message.answer.value, writer.uint32(18).fork()).join();
@@ -434,8 +436,8 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ReadVersionsReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ReadVersionsReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -509,13 +511,13 @@ function createBasePathEvent(): PathEvent {
     attr: undefined,
     moment: 0,
     isCurrent: false,
-    name: new Uint8Array(0),
+    name: EMPTY_BYTES,
     type: 0,
   };
 }
 
 export const PathEvent: MessageFns<PathEvent> = {
-  encode(message: PathEvent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PathEvent, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.fate !== 0) {
       writer.uint32(8).int32(message.fate);
     }
@@ -546,8 +548,8 @@ export const PathEvent: MessageFns<PathEvent> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PathEvent {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PathEvent {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -572,7 +574,7 @@ export const PathEvent: MessageFns<PathEvent> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 3: {
@@ -604,7 +606,7 @@ export const PathEvent: MessageFns<PathEvent> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
           case 7: {
@@ -649,15 +651,15 @@ function createBaseListVersions(): ListVersions {
 }
 
 export const ListVersions: MessageFns<ListVersions> = {
-  encode(message: ListVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListVersions, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.before !== undefined) {
       writer.uint32(8).uint64(message.before);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ListVersions {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ListVersions {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -674,7 +676,7 @@ export const ListVersions: MessageFns<ListVersions> = {
               break;
             }
 
-            message.before = longToNumber(reader.uint64());
+            message.before = reader.uint64();
             continue;
           }
         }
@@ -695,7 +697,7 @@ function createBaseVersionsPage(): VersionsPage {
 }
 
 export const VersionsPage: MessageFns<VersionsPage> = {
-  encode(message: VersionsPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: VersionsPage, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.events) {
       PathEvent.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -705,8 +707,8 @@ export const VersionsPage: MessageFns<VersionsPage> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): VersionsPage {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): VersionsPage {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -731,7 +733,7 @@ export const VersionsPage: MessageFns<VersionsPage> = {
               break;
             }
 
-            message.next = longToNumber(reader.uint64());
+            message.next = reader.uint64();
             continue;
           }
         }
@@ -748,19 +750,19 @@ export const VersionsPage: MessageFns<VersionsPage> = {
 };
 
 function createBaseListDeleted(): ListDeleted {
-  return { after: new Uint8Array(0) };
+  return { after: EMPTY_BYTES };
 }
 
 export const ListDeleted: MessageFns<ListDeleted> = {
-  encode(message: ListDeleted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ListDeleted, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.after.length !== 0) {
       writer.uint32(10).bytes(message.after);
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ListDeleted {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ListDeleted {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -798,7 +800,7 @@ function createBaseDeletedPage(): DeletedPage {
 }
 
 export const DeletedPage: MessageFns<DeletedPage> = {
-  encode(message: DeletedPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeletedPage, writer: WireWriter = new WireWriter()): WireWriter {
     for (const v of message.events) {
       PathEvent.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -808,8 +810,8 @@ export const DeletedPage: MessageFns<DeletedPage> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): DeletedPage {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): DeletedPage {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -855,12 +857,12 @@ function createBaseFindRemoval(): FindRemoval {
 }
 
 export const FindRemoval: MessageFns<FindRemoval> = {
-  encode(_: FindRemoval, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(_: FindRemoval, writer: WireWriter = new WireWriter()): WireWriter {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): FindRemoval {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): FindRemoval {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -890,7 +892,7 @@ function createBaseRemoval(): Removal {
 }
 
 export const Removal: MessageFns<Removal> = {
-  encode(message: Removal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: Removal, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.moment !== 0) {
       writer.uint32(8).uint64(message.moment);
     }
@@ -909,8 +911,8 @@ export const Removal: MessageFns<Removal> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Removal {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): Removal {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -927,7 +929,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
           case 2: {
@@ -935,7 +937,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.next = longToNumber(reader.uint64());
+            message.next = reader.uint64();
             continue;
           }
           case 3: {
@@ -943,7 +945,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.earlier = longToNumber(reader.uint64());
+            message.earlier = reader.uint64();
             continue;
           }
           case 4: {
@@ -951,7 +953,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.end = longToNumber(reader.uint64());
+            message.end = reader.uint64();
             continue;
           }
           case 5: {
@@ -959,7 +961,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.former = longToNumber(reader.uint64());
+            message.former = reader.uint64();
             continue;
           }
         }
@@ -980,7 +982,7 @@ function createBaseCountLinks(): CountLinks {
 }
 
 export const CountLinks: MessageFns<CountLinks> = {
-  encode(message: CountLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: CountLinks, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -994,8 +996,8 @@ export const CountLinks: MessageFns<CountLinks> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): CountLinks {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): CountLinks {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1009,7 +1011,7 @@ export const CountLinks: MessageFns<CountLinks> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(longToNumber(reader.uint64()));
+              message.inos.push(reader.uint64());
 
               continue;
             }
@@ -1017,7 +1019,7 @@ export const CountLinks: MessageFns<CountLinks> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(longToNumber(reader.uint64()));
+                message.inos.push(reader.uint64());
               }
 
               continue;
@@ -1030,7 +1032,7 @@ export const CountLinks: MessageFns<CountLinks> = {
               break;
             }
 
-            message.moment = longToNumber(reader.uint64());
+            message.moment = reader.uint64();
             continue;
           }
         }
@@ -1051,7 +1053,7 @@ function createBaseLinkCounts(): LinkCounts {
 }
 
 export const LinkCounts: MessageFns<LinkCounts> = {
-  encode(message: LinkCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: LinkCounts, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.counts.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.counts) {
@@ -1062,8 +1064,8 @@ export const LinkCounts: MessageFns<LinkCounts> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): LinkCounts {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): LinkCounts {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1111,7 +1113,7 @@ function createBaseFindChanged(): FindChanged {
 }
 
 export const FindChanged: MessageFns<FindChanged> = {
-  encode(message: FindChanged, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: FindChanged, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.from !== 0) {
       writer.uint32(8).uint64(message.from);
     }
@@ -1121,8 +1123,8 @@ export const FindChanged: MessageFns<FindChanged> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): FindChanged {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): FindChanged {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1139,7 +1141,7 @@ export const FindChanged: MessageFns<FindChanged> = {
               break;
             }
 
-            message.from = longToNumber(reader.uint64());
+            message.from = reader.uint64();
             continue;
           }
           case 2: {
@@ -1147,7 +1149,7 @@ export const FindChanged: MessageFns<FindChanged> = {
               break;
             }
 
-            message.to = longToNumber(reader.uint64());
+            message.to = reader.uint64();
             continue;
           }
         }
@@ -1168,7 +1170,7 @@ function createBaseChangedDirectories(): ChangedDirectories {
 }
 
 export const ChangedDirectories: MessageFns<ChangedDirectories> = {
-  encode(message: ChangedDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ChangedDirectories, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.known !== false) {
       writer.uint32(8).bool(message.known);
     }
@@ -1182,8 +1184,8 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): ChangedDirectories {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): ChangedDirectories {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1205,7 +1207,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
           }
           case 2: {
             if (tag === 16) {
-              message.directories.push(longToNumber(reader.uint64()));
+              message.directories.push(reader.uint64());
 
               continue;
             }
@@ -1213,7 +1215,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.directories.push(longToNumber(reader.uint64()));
+                message.directories.push(reader.uint64());
               }
 
               continue;
@@ -1235,11 +1237,11 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
 };
 
 function createBaseHoldTree(): HoldTree {
-  return { request: new Uint8Array(0), ino: 0, path: "", setMilestone: undefined, noteBackup: undefined };
+  return { request: EMPTY_BYTES, ino: 0, path: "", setMilestone: undefined, noteBackup: undefined };
 }
 
 export const HoldTree: MessageFns<HoldTree> = {
-  encode(message: HoldTree, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HoldTree, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.request.length !== 0) {
       writer.uint32(10).bytes(message.request);
     }
@@ -1258,8 +1260,8 @@ export const HoldTree: MessageFns<HoldTree> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HoldTree {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HoldTree {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1284,7 +1286,7 @@ export const HoldTree: MessageFns<HoldTree> = {
               break;
             }
 
-            message.ino = longToNumber(reader.uint64());
+            message.ino = reader.uint64();
             continue;
           }
           case 3: {
@@ -1329,7 +1331,7 @@ function createBaseHoldTreeReply(): HoldTreeReply {
 }
 
 export const HoldTreeReply: MessageFns<HoldTreeReply> = {
-  encode(message: HoldTreeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: HoldTreeReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
     }
@@ -1339,8 +1341,8 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): HoldTreeReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): HoldTreeReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1382,11 +1384,11 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
 };
 
 function createBasePurgeOwn(): PurgeOwn {
-  return { root: undefined, names: [], uid: 0, request: new Uint8Array(0), planned: undefined };
+  return { root: undefined, names: [], uid: 0, request: EMPTY_BYTES, planned: undefined };
 }
 
 export const PurgeOwn: MessageFns<PurgeOwn> = {
-  encode(message: PurgeOwn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PurgeOwn, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.root !== undefined) {
       writer.uint32(8).uint64(message.root);
     }
@@ -1405,8 +1407,8 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwn {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PurgeOwn {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1423,7 +1425,7 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
               break;
             }
 
-            message.root = longToNumber(reader.uint64());
+            message.root = reader.uint64();
             continue;
           }
           case 2: {
@@ -1455,7 +1457,7 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
               break;
             }
 
-            message.planned = longToNumber(reader.uint64());
+            message.planned = reader.uint64();
             continue;
           }
         }
@@ -1476,15 +1478,15 @@ function createBasePurgeOwnReply(): PurgeOwnReply {
 }
 
 export const PurgeOwnReply: MessageFns<PurgeOwnReply> = {
-  encode(message: PurgeOwnReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: PurgeOwnReply, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.outcome !== undefined) {
       OwnPurge.encode(message.outcome, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwnReply {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): PurgeOwnReply {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1534,7 +1536,7 @@ function createBaseOwnPurge(): OwnPurge {
 }
 
 export const OwnPurge: MessageFns<OwnPurge> = {
-  encode(message: OwnPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: OwnPurge, writer: WireWriter = new WireWriter()): WireWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -1571,8 +1573,8 @@ export const OwnPurge: MessageFns<OwnPurge> = {
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): OwnPurge {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+  decode(input: WireReader | Uint8Array, length?: number): OwnPurge {
+    const reader = input instanceof WireReader ? input : new WireReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1589,7 +1591,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.index = longToNumber(reader.uint64());
+            message.index = reader.uint64();
             continue;
           }
           case 2: {
@@ -1597,7 +1599,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.files = longToNumber(reader.uint64());
+            message.files = reader.uint64();
             continue;
           }
           case 3: {
@@ -1605,7 +1607,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.versions = longToNumber(reader.uint64());
+            message.versions = reader.uint64();
             continue;
           }
           case 4: {
@@ -1613,7 +1615,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.bytes = longToNumber(reader.uint64());
+            message.bytes = reader.uint64();
             continue;
           }
           case 5: {
@@ -1629,7 +1631,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.livingFiles = longToNumber(reader.uint64());
+            message.livingFiles = reader.uint64();
             continue;
           }
           case 7: {
@@ -1637,7 +1639,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.keptVersions = longToNumber(reader.uint64());
+            message.keptVersions = reader.uint64();
             continue;
           }
           case 8: {
@@ -1653,7 +1655,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.openFiles = longToNumber(reader.uint64());
+            message.openFiles = reader.uint64();
             continue;
           }
           case 10: {
@@ -1661,7 +1663,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.unplannedFiles = longToNumber(reader.uint64());
+            message.unplannedFiles = reader.uint64();
             continue;
           }
           case 11: {
@@ -1669,7 +1671,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.silentClients = longToNumber(reader.uint64());
+            message.silentClients = reader.uint64();
             continue;
           }
         }
@@ -1685,18 +1687,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
   },
 };
 
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
-
 interface MessageFns<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: WireWriter): WireWriter;
+  decode(input: WireReader | Uint8Array, length?: number): T;
 }
