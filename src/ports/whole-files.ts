@@ -15,6 +15,12 @@ export interface WholeContent {
   readonly file?: ExpectedFile;
 }
 
+/** The first `bytes` of a file. */
+export interface FileStart {
+  readonly ino: number;
+  readonly bytes: number;
+}
+
 /** Permission bits, and the access time. */
 export interface Marks {
   readonly mode: number;
@@ -55,6 +61,11 @@ export interface WholeFiles {
   readWhole(content: WholeContent, layouts?: Pick<MetaService, 'getChunks'>): Promise<Uint8Array>;
   /** Puts bytes into the block ring, so that `transact` need not wait for that. */
   storeAhead(bytes: Uint8Array): Promise<unknown>;
+  /**
+   * These files will be read soon. Brings their layouts into the cache, and begins to fetch their
+   * content. It tells nothing about them, and never rejects.
+   */
+  prefetch(files: readonly FileStart[]): Promise<void>;
   /** The content of the file was used, which may move its access time. */
   noteRead(attr: Attr): void;
   /** Makes all changes in one commit. Returns those of type `write` that have made a new file. */

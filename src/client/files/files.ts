@@ -16,6 +16,7 @@ import { optionsOfCopy } from './copy-file.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
+import { type ListedFile, prefetching, type WillRead } from './listed-reads.ts';
 import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { ownFolder } from './own-folder.ts';
@@ -205,6 +206,18 @@ export class Files {
   walk(path: FilePath, options: CallOptions & WalkOptions = {}): AsyncGenerator<WalkedFile, void> {
     const list: Lister = (ino, below) => this.#list(ino, below, options);
     return walkTree(rootedPath(path), this.#listPath(path, options), list, options);
+  }
+
+  /**
+   * The same entries, for a caller that reads their files in this order. Fetches ahead of it.
+   *
+   * @internal
+   */
+  prefetching<E extends ListedFile>(
+    entries: AsyncIterable<E> | Iterable<E>,
+    willRead?: WillRead<E>,
+  ): AsyncGenerator<E, void> {
+    return prefetching(this.#tree.files, entries, willRead);
   }
 
   /**

@@ -57,6 +57,7 @@ import { tryWrite, write } from './ops/write.ts';
 import { writeOver } from './ops/write-over.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
+import { prefetchFiles } from './planned-reads.ts';
 import { readFile } from './reader.ts';
 import { Settling } from './settling.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
@@ -282,6 +283,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   readWhole(content: WholeContent, layouts?: Parameters<WholeFiles['readWhole']>[1]): Promise<Uint8Array> {
     return this.#contents.read(content, layouts);
+  }
+
+  prefetch(files: Parameters<WholeFiles['prefetch']>[0]): Promise<void> {
+    return prefetchFiles(this.#core, files);
   }
 
   noteRead(attr: Attr): void {

@@ -1,9 +1,12 @@
-import { chmod, lstat, mkdir, open, readlink, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { chmod, lstat, mkdir, readlink, rm, stat, symlink, utimes } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { reasonOf } from '../../../admin/file-session.ts';
 import { utimesSeconds } from '../../../base/instant.ts';
 import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import { crc32 } from '../../../content/checksum.ts';
+import { type DiskCalls, diskCallsFor } from '../../../io/os/disk-calls.ts';
 import { localList, passOnRights, setLocalRights } from '../../../io/os/local-rights.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
@@ -25,8 +28,9 @@ export async function runGet(first: string, paths: readonly string[], flags: Tra
   await withGaps(flags, async (session) => {
     using transfer = new Transfer(flags);
     const isDirectory = (await stat(target).catch(() => undefined))?.isDirectory() === true;
+    const disk = await diskCallsFor(isDirectory ? target : dirname(target));
     for (const { from, to } of errandsOf(sources, target, isDirectory)) {
-      await transfer.copy({ from, to }, new Download(session, from, to));
+      await transfer.copy({ from, to }, new Download(session, disk, from, to));
     }
     transfer.report();
   });
@@ -36,22 +40,36 @@ async function leadsToDescriptor(link: Buffer): Promise<boolean> {
   return (await readlink(link).catch(() => '')).startsWith('/proc/self/fd/');
 }
 
+/** Whether only the content can tell a local file from one of the cluster. */
+const looksEqual = (local: Stats | undefined, file: TreeFile): boolean =>
+  local?.isFile() === true && local.size === file.size && sameTime(local.mtimeMs, file.modified.getTime());
+
 class Download implements CopyEnds<TreeFile> {
   readonly #session: ListingSession;
+  readonly #disk: DiskCalls;
   readonly #from: string;
   readonly #to: string;
   /** Inode numbers differ only within one cluster. */
   readonly #cluster: string;
 
-  constructor(session: ListingSession, from: string, to: string) {
+  constructor(session: ListingSession, disk: DiskCalls, from: string, to: string) {
     this.#session = session;
+    this.#disk = disk;
     this.#from = from;
     this.#to = to;
     this.#cluster = crc32(Buffer.from(session.client.clusterId)).toString(16);
   }
 
   entries(): AsyncGenerator<TreeFile, void> {
-    return treeFiles(this.#session.files, this.#from, this.#session.skipping);
+    const { files, skipping } = this.#session;
+    const willRead = async (file: TreeFile): Promise<boolean> => !looksEqual(await this.#oldOf(file), file);
+    return files.prefetching(treeFiles(files, this.#from, skipping), willRead);
+  }
+
+  /** Follows a symbolic link only if the user has named it. */
+  async #oldOf({ path: below }: TreeFile): Promise<Stats | undefined> {
+    const target = this.#local(below);
+    return await (below.length === 0 ? stat(target).catch(() => undefined) : this.#disk.lstat(target));
   }
 
   #local(below: Uint8Array): Buffer {
@@ -90,11 +108,10 @@ class Download implements CopyEnds<TreeFile> {
 
   async copyFile(file: TreeFile, onBytes: (count: number) => void): Promise<boolean> {
     const target = this.#local(file.path);
-    const old = await (file.path.length === 0 ? stat : lstat)(target).catch(() => undefined);
+    const old = await this.#oldOf(file);
     if (
-      old?.isFile() === true &&
-      old.size === file.size &&
-      sameTime(old.mtimeMs, file.modified.getTime()) &&
+      old !== undefined &&
+      looksEqual(old, file) &&
       (await hasSameContent(this.#session, joinPath(this.#from, file.path), file, target))
     ) {
       const own = {
@@ -119,9 +136,9 @@ class Download implements CopyEnds<TreeFile> {
     try {
       await this.#fill(part, file, onBytes);
       // The rename replaces a symbolic link itself.
-      if ((await lstat(target).catch(() => undefined))?.isFile() === true) passOnRights(target, part);
+      if ((await this.#disk.lstat(target))?.isFile() === true) passOnRights(target, part);
       else await this.#giveRights(part, file);
-      await rename(part, target);
+      await this.#disk.rename(part, target);
     } catch (error) {
       await rm(part, { force: true });
       throw error;
@@ -130,12 +147,26 @@ class Download implements CopyEnds<TreeFile> {
   }
 
   async #fill(part: Buffer, file: TreeFile, onBytes: (count: number) => void): Promise<void> {
-    await rm(part, { force: true });
-    await using local = await open(part, 'wx', PRIVATE_FILE_MODE);
-    const content = this.#session.files.read(joinPath(this.#from, file.path));
-    for await (const piece of counted(content, onBytes)) await local.writeFile(piece);
-    const time = utimesSeconds(file.modified.getTime());
-    await local.utimes(time, time);
+    const disk = this.#disk;
+    const fd = await this.#create(part);
+    try {
+      const content = this.#session.files.read(joinPath(this.#from, file.path));
+      for await (const piece of counted(content, onBytes)) await disk.write(fd, piece);
+      const time = utimesSeconds(file.modified.getTime());
+      await disk.futimes(fd, time, time);
+    } finally {
+      await disk.close(fd);
+    }
+  }
+
+  async #create(part: Buffer): Promise<number> {
+    try {
+      return await this.#disk.open(part, 'wx', PRIVATE_FILE_MODE);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      await rm(part, { force: true });
+      return await this.#disk.open(part, 'wx', PRIVATE_FILE_MODE);
+    }
   }
 
   async copyLink({ path: below, target: content = '' }: TreeFile): Promise<void> {

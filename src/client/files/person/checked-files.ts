@@ -122,6 +122,7 @@ function values({ meta, files, user, checked }: Parts): WholeFiles {
       return await files.readWhole(content, layouts);
     },
     storeAhead: (bytes) => files.storeAhead(bytes),
+    prefetch: (starts) => files.prefetch(starts),
     noteRead: (attr) => files.noteRead(attr),
     transact: checked(async (ctx, rights, expected, changes) => {
       for (const parent of new Set(expected.map((each) => each.parent))) await rights.access(parent, X_OK);

@@ -162,7 +162,7 @@ class Archive {
         if (names.length > 0) yield* this.#member(path, info);
         if (info.type !== 'directory') continue;
         const walk = files.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD, onDenied });
-        for await (const file of walk) yield* this.#member(file.path, file);
+        for await (const file of files.prefetching(walk)) yield* this.#member(file.path, file);
       } catch (thrown) {
         if (names.length === 0 || asFsError(thrown).code !== 'EACCES') throw thrown;
         this.#lacking.add(this.#nameOf(path));
