@@ -42,9 +42,7 @@ export async function removeTree(
       const entries = await firstEntries(meta, ino, page, ctx.signal);
       const directory = entries.find((entry) => entry.type === S_IFDIR);
       const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
-      await forEachLimited(names, DELETES_IN_FLIGHT_MAX, (name) =>
-        done(files.unlink(ctx, ino, name), 'ENOENT', 'EISDIR'),
-      );
+      await removeNames({ tree, ctx }, ino, names);
       removed += names.length;
       onProgress?.(removed);
       if (directory !== undefined) {
@@ -68,6 +66,25 @@ export async function removeTree(
     }
   }
   return { removed, done: true };
+}
+
+/**
+ * Removes names that are no directories, in one commit. That commit fails as a whole if one name is
+ * refused, or was changed by another client. Each name then gets its own verdict.
+ */
+async function removeNames({ tree, ctx }: Work, parent: Ino, names: readonly Uint8Array[]): Promise<void> {
+  if (names.length > 1) {
+    const changes = names.map((name) => ({ type: 'remove', entry: { parent, name } }) as const);
+    try {
+      await tree.files.transact(ctx, [], changes);
+      return;
+    } catch (thrown) {
+      if (ctx.signal?.aborted === true || asFsError(thrown).code === 'ETIMEDOUT') throw thrown;
+    }
+  }
+  await forEachLimited(names, DELETES_IN_FLIGHT_MAX, (name) =>
+    done(tree.files.unlink(ctx, parent, name), 'ENOENT', 'EISDIR'),
+  );
 }
 
 /** To remove an empty directory needs no right to list it. */
