@@ -440,6 +440,8 @@ export interface Overwrite extends Entry {
  * expected file.
  */
 export interface ConditionalFileSystem extends FileSystem {
+  /** The next reads of this handle go through [start, end) in order. It steers the prefetch. */
+  willRead(handle: FileHandle, start: number, end: number): void;
   /**
    * Gives an unnamed file (`tmpfile`) the name of an existing file. The old file loses the name in
    * the same moment, so a lookup finds one of the two. The new content is durable before. Counts as

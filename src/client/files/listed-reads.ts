@@ -13,7 +13,8 @@ export type ListedFile = Pick<FileInfo, 'ino' | 'size' | 'type'>;
 /** Whether the caller will read this file. It may be asked long before the file is yielded. */
 export type WillRead<E> = (file: E) => boolean | Promise<boolean>;
 
-const bytesOf = ({ type, size }: ListedFile): number => (type === 'file' ? Math.min(size, FILE_BYTES_MAX) : 0);
+const bytesOf = ({ type, size }: ListedFile): number =>
+  type === 'file' ? Math.min(size, FILE_BYTES_MAX) : 0;
 
 /**
  * Yields `entries` unchanged, for a caller that reads their files in that order. The layouts and

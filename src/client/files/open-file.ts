@@ -122,6 +122,7 @@ export class OpenFile {
   }
 
   async *#pieces(held: HeldVersion, start: number, end: number): AsyncGenerator<Uint8Array, void> {
+    if (end - start > STREAM_READ_BYTES) this.#tree.files.willRead(this.#handle, start, end);
     for (let at = start; at < end; ) {
       const to = Math.min(at + STREAM_READ_BYTES, chunkStart(chunkOf(at) + 1), end, held.attr.size);
       if (to <= at) throw new FsError('EIO', 'the file became shorter while it was read');

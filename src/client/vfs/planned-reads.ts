@@ -8,9 +8,9 @@ import type { VfsComponents } from './components.ts';
 
 /** Prefetch for callers that tell what they will read. The other kinds have to guess that. */
 
-/** A silent client may hold one of the files. The readers of the others wait no longer than this. */
+/** A silent client may hold one of the files. Readers of the others wait no longer than this. */
 const LAYOUTS_WAIT_MS = 1_000;
-/** The part of the room for prefetched blocks that one call may fill. A caller has four under way. */
+/** The part of the room for prefetched blocks that one call may fill. Four are under way. */
 const ROOM_PART_MAX = 1 / 8;
 
 /**

@@ -26,6 +26,17 @@ interface Run {
   bytes: number;
   windowBlocks: number;
   fetchedTo: number;
+  /** The reader has told that it goes on up to here. */
+  end?: number | undefined;
+}
+
+function newRun(from: number, to: number): Run {
+  return { from, to, requests: 0, bytes: 0, windowBlocks: 0, fetchedTo: 0 };
+}
+
+/** A range to fetch ahead. `isAnnounced`: the reader may need only a part of its outer blocks. */
+export interface Window extends Range {
+  readonly isAnnounced?: true;
 }
 
 /**
@@ -55,9 +66,15 @@ export class ReadAhead {
     return reads === 2;
   }
 
+  /** The reader will read this range in order. Its run needs no proof, and has a known end. */
+  announce({ from, to }: Range): void {
+    this.#add({ ...newRun(from, from), end: to });
+  }
+
   /** Records a read. Returns the range to fetch ahead, if any. */
-  observe(offset: number, length: number): Range | undefined {
+  observe(offset: number, length: number): Window | undefined {
     const run = this.#runOf(offset, offset + length);
+    if (run.end !== undefined && offset + length > run.end) run.end = undefined;
     run.from = Math.min(run.from, offset);
     run.to = Math.max(run.to, offset + length);
     run.requests++;
@@ -68,11 +85,13 @@ export class ReadAhead {
       return undefined;
     }
     run.windowBlocks = Math.min(blocksMax, Math.max(2, run.windowBlocks * 2));
-    const from = Math.max(run.fetchedTo, this.#windowStart(run));
-    const to = run.to + run.windowBlocks * this.#blockSizeBytes;
+    const { end = Number.POSITIVE_INFINITY } = run;
+    const isAnnounced = run.end !== undefined;
+    const from = Math.max(run.fetchedTo, isAnnounced ? offset : this.#windowStart(run));
+    const to = Math.min(run.to + run.windowBlocks * this.#blockSizeBytes, end);
     if (to <= from) return undefined;
     run.fetchedTo = to;
-    return { from, to };
+    return isAnnounced ? { from, to, isAnnounced } : { from, to };
   }
 
   /** The handle is closed. */
@@ -91,7 +110,10 @@ export class ReadAhead {
     });
     if (at === 0) return this.#runs[0]!;
     const [known] = at > 0 ? this.#runs.splice(at, 1) : [];
-    const run = known ?? { from, to, requests: 0, bytes: 0, windowBlocks: 0, fetchedTo: 0 };
+    return this.#add(known ?? newRun(from, to));
+  }
+
+  #add(run: Run): Run {
     if (this.#runs.unshift(run) > RUNS_MAX) this.#runs.pop();
     return run;
   }
@@ -102,13 +124,17 @@ export class ReadAhead {
   }
 
   #windowBlocksMax(run: Run): number {
-    const { from, to, requests, bytes } = run;
-    // A single request may only inspect a header. Small ones may be close by chance.
-    if (requests < 2 || bytes < this.#blockSizeBytes * VFS_READ_AHEAD_RUN_BLOCKS_MIN) return 0;
-    if (to - from - bytes > (to - from) * SKIPPED_PART_MAX) return 0;
-    const wantedBytes = from === 0 ? Number.POSITIVE_INFINITY : (to - from) * INNER_WINDOW_PART;
+    const wantedBytes = run.end === undefined ? this.#guessedBytes(run) : Number.POSITIVE_INFINITY;
     if (wantedBytes < this.#blockSizeBytes) return 0;
     const windowBytes = Math.min(wantedBytes, this.#share.bytesFor(run));
     return Math.min(this.#blocksMax, Math.floor(windowBytes / this.#blockSizeBytes));
+  }
+
+  /** How much more the run will probably read. */
+  #guessedBytes({ from, to, requests, bytes }: Run): number {
+    // A single request may only inspect a header. Small ones may be close by chance.
+    if (requests < 2 || bytes < this.#blockSizeBytes * VFS_READ_AHEAD_RUN_BLOCKS_MIN) return 0;
+    if (to - from - bytes > (to - from) * SKIPPED_PART_MAX) return 0;
+    return from === 0 ? Number.POSITIVE_INFINITY : (to - from) * INNER_WINDOW_PART;
   }
 }

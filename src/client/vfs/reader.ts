@@ -12,6 +12,8 @@ import type { InodeState } from './inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { OpenFile } from './open-file.ts';
 import type { Range } from './overlay.ts';
+import { blocksWorthFetching } from './planned-reads.ts';
+import type { Window } from './read-ahead.ts';
 import { interruptible } from './wait.ts';
 
 const ZEROS = new Uint8Array(128 * 1024);
@@ -22,7 +24,7 @@ const GROWTH_ROUNDS_MAX = 3;
 interface Wanted {
   readonly offset: number;
   readonly length: number;
-  readonly ahead: Range | undefined;
+  readonly ahead: Window | undefined;
 }
 
 interface ReadPlan {
@@ -160,7 +162,7 @@ function planRead(
   if (file.readAhead.settlesIn(chunk)) {
     core.blocks.expect(blocksOf(layout.find(chunkStart(chunk), chunkStart(chunk + 1))));
   }
-  if (ahead) prefetch(core, layout.find(ahead.from, ahead.to));
+  if (ahead) prefetch(core, layout, ahead);
   const extents: Extent[] = [];
   for (const gap of committed) layout.find(gap.from, Math.min(gap.to, size), extents);
   // A write may change the unflushed bytes in place while the blocks are fetched.
@@ -168,8 +170,10 @@ function planRead(
   return { from: offset, to, pieces: copies, extents, dataVersion };
 }
 
-function prefetch(core: VfsCore, extents: readonly Extent[]): void {
-  for (const block of blocksOf(extents)) void core.blocks.prefetch(block, true);
+function prefetch(core: VfsCore, layout: Layout, { from, to, isAnnounced }: Window): void {
+  const extents = layout.find(from, to);
+  const blocks = isAnnounced === true ? blocksWorthFetching(extents).keys() : blocksOf(extents);
+  for (const block of blocks) void core.blocks.prefetch(block, true);
 }
 
 function blocksOf(extents: readonly Extent[]): BlockId[] {

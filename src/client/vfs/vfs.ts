@@ -365,6 +365,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'read', ino, read, file);
   }
 
+  willRead(handle: FileHandle, from: number, to: number): void {
+    this.#core.handles.openFile(handle)?.readAhead.announce({ from, to });
+  }
+
   write(
     ctx: OpContext,
     ino: Ino,

@@ -162,6 +162,7 @@ function free({ files, user }: Parts): Omit<TreeFiles, Creations | NameChanges |
     tryGetattr: (ino, caller) => files.tryGetattr?.(ino, caller),
     getattr: (ctx, ...args) => files.getattr(as(ctx), ...args),
     read: (ctx, ...args) => files.read(as(ctx), ...args),
+    willRead: (...args) => files.willRead(...args),
     write: (ctx, ...args) => files.write(as(ctx), ...args),
     copyFileRange: (ctx, ...args) => files.copyFileRange(as(ctx), ...args),
     flush: (ctx, ...args) => files.flush(as(ctx), ...args),

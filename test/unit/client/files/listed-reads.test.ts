@@ -93,3 +93,22 @@ describe('the prefetch for a list of files', () => {
     assert.deepEqual([...blocksWorthFetching(inPack(30))], [['ab', 2 * MIB]]);
   });
 });
+
+describe('the stream of a range', () => {
+  it('fetches the blocks that it covers, and not one that it only touches', async () => {
+    const cluster = new Cluster();
+    const [writer, reader] = [cluster.mount({ blockSizeBytes: MIB }), cluster.mount({ blockSizeBytes: MIB })];
+    const [other, files] = [writer, reader].map(({ meta, vfs }) => new Files({ meta, files: vfs }, OWNER));
+    await other!.write(
+      'file',
+      [0, 1, 2, 3, 4].map((number) => new Uint8Array(MIB).fill(number + 1)),
+    );
+    let bytes = 0;
+    for await (const piece of files!.read('file', { start: MIB, end: 3 * MIB + KIB })) bytes += piece.length;
+    assert.equal(bytes, 2 * MIB + KIB);
+    assert.deepEqual(
+      reader.blocks.prefetched.map((id) => reader.blocks.blocks.get(id)![0]),
+      [2, 3],
+    );
+  });
+});

@@ -30,6 +30,19 @@ describe('ReadAhead', () => {
     assert.ok(fetchedTo >= 5000);
   });
 
+  it('fetches an announced range from its first read on, and nothing beyond it', () => {
+    const readAhead = alone(BLOCK, 8);
+    readAhead.announce({ from: 1050, to: 1700 });
+    let fetchedTo = 1050;
+    for (let at = 1050; at < 1700; at += 25) {
+      const { from = fetchedTo, to = fetchedTo } = readAhead.observe(at, 25) ?? {};
+      assert.equal(from, fetchedTo);
+      assert.ok(to >= at + 25 && to <= at + 25 + 8 * BLOCK);
+      fetchedTo = to;
+    }
+    assert.equal(fetchedTo, 1700);
+  });
+
   it('fetches at most half as much ahead as a run inside a file has read', () => {
     const readAhead = alone(BLOCK, 8);
     for (let at = 0; at < 1000; at += 20) readAhead.observe(at, 20);
