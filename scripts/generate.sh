@@ -5,5 +5,4 @@ cd "$(dirname "$0")/.."
 out=${1:-.}
 rm -rf "$out/src/gen/ringfs"
 PATH="$PWD/node_modules/.bin:$PATH" buf generate proto --output "$out"
-node scripts/rewire-generated.mjs "$out/src/gen/ringfs/v1"
 node scripts/compile-kernel.mjs >"$out/src/gen/ringfs/dot-kernel.ts"

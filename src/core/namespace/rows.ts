@@ -1,5 +1,4 @@
-import { WireReader } from '../../base/wire-reader.ts';
-import type { WireWriter } from '../../base/wire-writer.ts';
+import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { LastBackups } from '../../gen/ringfs/v1/last_backups.ts';
@@ -45,7 +44,7 @@ import {
 } from '../../gen/ringfs/v1/rows.ts';
 import { Form, TiersRow } from '../../gen/ringfs/v1/tiers.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
-import { type Codec, encodeRow } from '../encode.ts';
+import { type Codec, encodeWith } from '../encode.ts';
 import { withStamp } from './stamp.ts';
 import type { RowCodec } from './types.ts';
 
@@ -55,11 +54,25 @@ import type { RowCodec } from './types.ts';
  * in rows of earlier versions are read as 2^53 - 1.
  */
 
-const decodeRow = <T>(message: Codec<T>, bytes: Uint8Array): T => message.decode(new WireReader(bytes, true));
+const readable = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
+
+class SaturatingReader extends BinaryReader {
+  override uint64(): bigint {
+    return BigInt(readable(Number(super.uint64())));
+  }
+}
+
+function decodeRow<T>(message: Codec<T>, bytes: Uint8Array): T {
+  try {
+    return message.decode(bytes);
+  } catch {
+    return message.decode(new SaturatingReader(bytes));
+  }
+}
 
 function codec<T>(message: Codec<T>): RowCodec<T> {
   return {
-    encode: (value) => encodeRow(message.encode, value),
+    encode: (value) => encodeWith((writer) => message.encode(value, writer), true),
     decode: (bytes) => decodeRow(message, bytes),
   };
 }
@@ -73,22 +86,23 @@ const STAMP_BYTE = 0xa0;
 /** `born` of an encoded row, or 0. It is the first field, so the rest is not decoded. */
 export function bornOfStamped(bytes: Uint8Array): number {
   if (bytes[0] !== STAMP_BYTE) return 0;
-  const reader = new WireReader(bytes);
+  const reader = new BinaryReader(bytes);
   reader.uint32();
-  return reader.uint64();
+  return Number(reader.uint64());
 }
 
 function stampedCodec<T extends object>(
   message: Codec<T>,
   addStamp: (value: T, stamp: Stamp) => Stamped<T> = Object.assign,
 ): RowCodec<Stamped<T>> {
-  const write = (value: Stamped<T>, writer: WireWriter): void => {
-    const { born, kept = 0, noted, notedAttributes } = value;
-    if (born !== undefined) Stamp.encode({ born, kept, noted, notedAttributes }, writer);
-    message.encode(value, writer);
-  };
   return {
-    encode: (value) => encodeRow(write, value),
+    encode(value) {
+      const { born, kept = 0, noted, notedAttributes } = value;
+      return encodeWith((writer) => {
+        if (born !== undefined) Stamp.encode({ born, kept, noted, notedAttributes }, writer);
+        message.encode(value, writer);
+      }, true);
+    },
     decode(bytes) {
       const value = decodeRow(message, bytes) as Stamped<T>;
       return bytes[0] === STAMP_BYTE ? addStamp(value, Stamp.decode(bytes)) : value;

@@ -1,6 +1,5 @@
-import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
+import { BinaryReader, type BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import type { WireWriter } from '../../base/wire-writer.ts';
 import { encode } from '../../core/encode.ts';
 import { BlockReply, BlockRequest, GetReply, PutBlock } from '../../gen/ringfs/v1/block.ts';
 import { BLOCK_BUFFERS } from '../os/block-buffers.ts';
@@ -40,7 +39,7 @@ interface Body {
 }
 
 /** Writes the body up to its data, and returns the data. */
-function writeBodyHead(writer: WireWriter, { tag, inner, dataTag, data }: Body): Uint8Array {
+function writeBodyHead(writer: BinaryWriter, { tag, inner, dataTag, data }: Body): Uint8Array {
   const length = inner.length + 1 + varintSize(data.length) + data.length;
   writer.uint32(tag).uint32(length).raw(inner).uint32(dataTag).uint32(data.length);
   return data;

@@ -1,4 +1,4 @@
-import type { WireWriter } from '../../base/wire-writer.ts';
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import type { Codec } from '../../core/encode.ts';
 
 /** A client sends this header with a stream if it understands reports of progress. */
@@ -10,7 +10,7 @@ export interface MessageCodec<T> extends Codec<T> {
    * Writes the message without its last bytes, and returns these. Returns undefined, and writes
    * nothing, if the message is left to `encode`.
    */
-  readonly encodeHead?: (message: T, writer: WireWriter) => Uint8Array | undefined;
+  readonly encodeHead?: (message: T, writer: BinaryWriter) => Uint8Array | undefined;
   /** Only streams of such messages get a growing window, and `ReplyMemory`. */
   readonly carriesBlocks?: true;
 }

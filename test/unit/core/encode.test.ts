@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import type { WireWriter } from '../../../src/base/wire-writer.ts';
-import { encode, encodeRow, encodeWith } from '../../../src/core/encode.ts';
+import { encode, encodeWith } from '../../../src/core/encode.ts';
 import { WriteIntent } from '../../../src/gen/ringfs/v1/intents.ts';
 
 it('messages have the bytes of the plain encoder, also after an error and later messages', () => {
@@ -33,16 +32,8 @@ it('a message may be encoded inside another one', () => {
 });
 
 it('only the message that asks for it saturates large numbers', () => {
-  const write = (value: number, writer: WireWriter) => writer.uint64(value);
-  const bytesOf = (value: number) => encodeWith((writer) => write(value, writer));
-  assert.deepEqual(encodeRow(write, 2 ** 60), bytesOf(Number.MAX_SAFE_INTEGER));
+  const bytesOf = (value: number, saturates?: boolean) =>
+    encodeWith((writer) => writer.uint64(value), saturates);
+  assert.deepEqual(bytesOf(2 ** 60, true), bytesOf(Number.MAX_SAFE_INTEGER));
   assert.deepEqual([...bytesOf(2 ** 60)], [...Array(8).fill(0x80), 0x10]);
-});
-
-it('rows that share memory keep their bytes', () => {
-  const contents = Array.from({ length: 600 }, (_, length) => new Uint8Array(length).fill(length));
-  assert.deepEqual(
-    contents.map((content) => encodeRow((bytes, writer) => writer.raw(bytes), content)),
-    contents,
-  );
 });

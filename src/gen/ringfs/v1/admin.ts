@@ -5,9 +5,7 @@
 // source: ringfs/v1/admin.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
@@ -905,12 +903,12 @@ function createBaseStatusRequest(): StatusRequest {
 }
 
 export const StatusRequest: MessageFns<StatusRequest> = {
-  encode(_: StatusRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: StatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StatusRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StatusRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -940,7 +938,7 @@ function createBaseChangeMembersRequest(): ChangeMembersRequest {
 }
 
 export const ChangeMembersRequest: MessageFns<ChangeMembersRequest> = {
-  encode(message: ChangeMembersRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeMembersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "add":
         AddMember.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -958,8 +956,8 @@ export const ChangeMembersRequest: MessageFns<ChangeMembersRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeMembersRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeMembersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1021,7 +1019,7 @@ function createBaseAddMember(): AddMember {
 }
 
 export const AddMember: MessageFns<AddMember> = {
-  encode(message: AddMember, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AddMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1034,8 +1032,8 @@ export const AddMember: MessageFns<AddMember> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AddMember {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AddMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1089,7 +1087,7 @@ function createBaseRemoveMember(): RemoveMember {
 }
 
 export const RemoveMember: MessageFns<RemoveMember> = {
-  encode(message: RemoveMember, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1099,8 +1097,8 @@ export const RemoveMember: MessageFns<RemoveMember> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveMember {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1146,7 +1144,7 @@ function createBaseChangeMembersReply(): ChangeMembersReply {
 }
 
 export const ChangeMembersReply: MessageFns<ChangeMembersReply> = {
-  encode(message: ChangeMembersReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeMembersReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "done":
         MembersChanged.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -1164,8 +1162,8 @@ export const ChangeMembersReply: MessageFns<ChangeMembersReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeMembersReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeMembersReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1227,15 +1225,15 @@ function createBaseMembersChanged(): MembersChanged {
 }
 
 export const MembersChanged: MessageFns<MembersChanged> = {
-  encode(message: MembersChanged, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MembersChanged, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MembersChanged {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MembersChanged {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1252,7 +1250,7 @@ export const MembersChanged: MessageFns<MembersChanged> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1273,7 +1271,7 @@ function createBaseReadmitRequest(): ReadmitRequest {
 }
 
 export const ReadmitRequest: MessageFns<ReadmitRequest> = {
-  encode(message: ReadmitRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadmitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1289,8 +1287,8 @@ export const ReadmitRequest: MessageFns<ReadmitRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadmitRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadmitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1352,7 +1350,7 @@ function createBaseReadmitReply(): ReadmitReply {
 }
 
 export const ReadmitReply: MessageFns<ReadmitReply> = {
-  encode(message: ReadmitReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadmitReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "admitted":
         RaftAdmission.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -1379,8 +1377,8 @@ export const ReadmitReply: MessageFns<ReadmitReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadmitReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadmitReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1466,15 +1464,15 @@ function createBaseCheckReplicaRequest(): CheckReplicaRequest {
 }
 
 export const CheckReplicaRequest: MessageFns<CheckReplicaRequest> = {
-  encode(message: CheckReplicaRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CheckReplicaRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CheckReplicaRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckReplicaRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1491,7 +1489,7 @@ export const CheckReplicaRequest: MessageFns<CheckReplicaRequest> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1512,7 +1510,7 @@ function createBaseCheckReplicaReply(): CheckReplicaReply {
 }
 
 export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
-  encode(message: CheckReplicaReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CheckReplicaReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -1536,8 +1534,8 @@ export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CheckReplicaReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckReplicaReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1554,7 +1552,7 @@ export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1562,7 +1560,7 @@ export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
               break;
             }
 
-            message.hash = reader.uint64();
+            message.hash = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1570,7 +1568,7 @@ export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
               break;
             }
 
-            message.progress = reader.uint64();
+            message.progress = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1578,7 +1576,7 @@ export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
               break;
             }
 
-            message.result = { $case: "soundRows", value: reader.uint64() };
+            message.result = { $case: "soundRows", value: longToNumber(reader.uint64()) };
             continue;
           }
           case 5: {
@@ -1615,7 +1613,7 @@ function createBaseUpgradeRequest(): UpgradeRequest {
 }
 
 export const UpgradeRequest: MessageFns<UpgradeRequest> = {
-  encode(message: UpgradeRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UpgradeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.dryRun !== false) {
       writer.uint32(8).bool(message.dryRun);
     }
@@ -1625,8 +1623,8 @@ export const UpgradeRequest: MessageFns<UpgradeRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UpgradeRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1672,7 +1670,7 @@ function createBaseUpgradeReply(): UpgradeReply {
 }
 
 export const UpgradeReply: MessageFns<UpgradeReply> = {
-  encode(message: UpgradeReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UpgradeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "levels":
         Levels.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -1690,8 +1688,8 @@ export const UpgradeReply: MessageFns<UpgradeReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UpgradeReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1753,7 +1751,7 @@ function createBaseLevels(): Levels {
 }
 
 export const Levels: MessageFns<Levels> = {
-  encode(message: Levels, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Levels, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.before !== 0) {
       writer.uint32(8).uint32(message.before);
     }
@@ -1766,8 +1764,8 @@ export const Levels: MessageFns<Levels> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Levels {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Levels {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1821,7 +1819,7 @@ function createBaseServerLevel(): ServerLevel {
 }
 
 export const ServerLevel: MessageFns<ServerLevel> = {
-  encode(message: ServerLevel, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ServerLevel, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1831,8 +1829,8 @@ export const ServerLevel: MessageFns<ServerLevel> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ServerLevel {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerLevel {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1878,12 +1876,12 @@ function createBaseDumpRequest(): DumpRequest {
 }
 
 export const DumpRequest: MessageFns<DumpRequest> = {
-  encode(_: DumpRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: DumpRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DumpRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DumpRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1920,7 +1918,7 @@ function createBaseGarbageRequest(): GarbageRequest {
 }
 
 export const GarbageRequest: MessageFns<GarbageRequest> = {
-  encode(message: GarbageRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GarbageRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.dryRun !== false) {
       writer.uint32(8).bool(message.dryRun);
     }
@@ -1942,8 +1940,8 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GarbageRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1968,7 +1966,7 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
               break;
             }
 
-            message.olderThanMs = reader.uint64();
+            message.olderThanMs = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1976,7 +1974,7 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
               break;
             }
 
-            message.historyMs = reader.uint64();
+            message.historyMs = longToNumber(reader.uint64());
             continue;
           }
           case 40: {
@@ -2000,7 +1998,7 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
               break;
             }
 
-            message.eraseFilesUpTo = reader.uint64();
+            message.eraseFilesUpTo = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2027,7 +2025,7 @@ function createBaseGarbageReply(): GarbageReply {
 }
 
 export const GarbageReply: MessageFns<GarbageReply> = {
-  encode(message: GarbageReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GarbageReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.cluster !== undefined) {
       GarbageOfCluster.encode(message.cluster, writer.uint32(10).fork()).join();
     }
@@ -2046,8 +2044,8 @@ export const GarbageReply: MessageFns<GarbageReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GarbageReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2117,7 +2115,7 @@ function createBaseErasedGarbage(): ErasedGarbage {
 }
 
 export const ErasedGarbage: MessageFns<ErasedGarbage> = {
-  encode(message: ErasedGarbage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ErasedGarbage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -2136,8 +2134,8 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ErasedGarbage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ErasedGarbage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2154,7 +2152,7 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2162,7 +2160,7 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
               break;
             }
 
-            message.openFiles = reader.uint64();
+            message.openFiles = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2170,7 +2168,7 @@ export const ErasedGarbage: MessageFns<ErasedGarbage> = {
               break;
             }
 
-            message.packsLeft = reader.uint64();
+            message.packsLeft = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2222,7 +2220,7 @@ function createBaseGarbageOfCluster(): GarbageOfCluster {
 }
 
 export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
-  encode(message: GarbageOfCluster, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GarbageOfCluster, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.graceMs !== 0) {
       writer.uint32(8).uint64(message.graceMs);
     }
@@ -2268,8 +2266,8 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GarbageOfCluster {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageOfCluster {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2286,7 +2284,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.graceMs = reader.uint64();
+            message.graceMs = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2294,7 +2292,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.inGraceBlocks = reader.uint64();
+            message.inGraceBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2302,7 +2300,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.inGraceBytes = reader.uint64();
+            message.inGraceBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2310,7 +2308,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.dueBlocks = reader.uint64();
+            message.dueBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -2318,7 +2316,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.dueBytes = reader.uint64();
+            message.dueBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -2326,7 +2324,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.deletingBlocks = reader.uint64();
+            message.deletingBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -2334,7 +2332,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.deletingBytes = reader.uint64();
+            message.deletingBytes = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -2342,7 +2340,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.unreferencedBlocks = reader.uint64();
+            message.unreferencedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -2350,7 +2348,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.unreferencedBytes = reader.uint64();
+            message.unreferencedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -2358,7 +2356,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.reclaimedBlocks = reader.uint64();
+            message.reclaimedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -2366,7 +2364,7 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
               break;
             }
 
-            message.reclaimedBytes = reader.uint64();
+            message.reclaimedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 20: {
@@ -2411,7 +2409,7 @@ function createBaseGarbageOfNode(): GarbageOfNode {
 }
 
 export const GarbageOfNode: MessageFns<GarbageOfNode> = {
-  encode(message: GarbageOfNode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GarbageOfNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -2436,8 +2434,8 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GarbageOfNode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageOfNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2462,7 +2460,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.blocks = reader.uint64();
+            message.blocks = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2470,7 +2468,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.storedBytes = reader.uint64();
+            message.storedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2478,7 +2476,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.fileBytes = reader.uint64();
+            message.fileBytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -2486,7 +2484,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.deadBytes = reader.uint64();
+            message.deadBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -2494,7 +2492,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.deletedBlocks = reader.uint64();
+            message.deletedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -2502,7 +2500,7 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
               break;
             }
 
-            message.deletedBytes = reader.uint64();
+            message.deletedBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2559,7 +2557,7 @@ function createBaseServerStatus(): ServerStatus {
 }
 
 export const ServerStatus: MessageFns<ServerStatus> = {
-  encode(message: ServerStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ServerStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -2668,8 +2666,8 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ServerStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2758,7 +2756,7 @@ export const ServerStatus: MessageFns<ServerStatus> = {
               break;
             }
 
-            message.uptimeMs = reader.uint64();
+            message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -2766,7 +2764,7 @@ export const ServerStatus: MessageFns<ServerStatus> = {
               break;
             }
 
-            message.rssBytes = reader.uint64();
+            message.rssBytes = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -2838,7 +2836,7 @@ export const ServerStatus: MessageFns<ServerStatus> = {
               break;
             }
 
-            message.metadataRoomBytes = reader.sint64();
+            message.metadataRoomBytes = longToNumber(reader.sint64());
             continue;
           }
           case 30: {
@@ -2979,7 +2977,7 @@ function createBaseMemoryStatus(): MemoryStatus {
 }
 
 export const MemoryStatus: MessageFns<MemoryStatus> = {
-  encode(message: MemoryStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MemoryStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.budgetBytes !== 0) {
       writer.uint32(8).uint64(message.budgetBytes);
     }
@@ -2992,8 +2990,8 @@ export const MemoryStatus: MessageFns<MemoryStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MemoryStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MemoryStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3010,7 +3008,7 @@ export const MemoryStatus: MessageFns<MemoryStatus> = {
               break;
             }
 
-            message.budgetBytes = reader.uint64();
+            message.budgetBytes = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3047,7 +3045,7 @@ function createBaseMetadataRepair(): MetadataRepair {
 }
 
 export const MetadataRepair: MessageFns<MetadataRepair> = {
-  encode(message: MetadataRepair, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MetadataRepair, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.state !== "") {
       writer.uint32(10).string(message.state);
     }
@@ -3060,8 +3058,8 @@ export const MetadataRepair: MessageFns<MetadataRepair> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MetadataRepair {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MetadataRepair {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3094,7 +3092,7 @@ export const MetadataRepair: MessageFns<MetadataRepair> = {
               break;
             }
 
-            message.ageMs = reader.uint64();
+            message.ageMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3115,7 +3113,7 @@ function createBaseMirrorStatus(): MirrorStatus {
 }
 
 export const MirrorStatus: MessageFns<MirrorStatus> = {
-  encode(message: MirrorStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MirrorStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.row !== undefined) {
       MirrorRow.encode(message.row, writer.uint32(10).fork()).join();
     }
@@ -3125,8 +3123,8 @@ export const MirrorStatus: MessageFns<MirrorStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MirrorStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3151,7 +3149,7 @@ export const MirrorStatus: MessageFns<MirrorStatus> = {
               break;
             }
 
-            message.nowMs = reader.uint64();
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3172,7 +3170,7 @@ function createBaseTierStatus(): TierStatus {
 }
 
 export const TierStatus: MessageFns<TierStatus> = {
-  encode(message: TierStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.tier !== undefined) {
       Tier.encode(message.tier, writer.uint32(10).fork()).join();
     }
@@ -3185,8 +3183,8 @@ export const TierStatus: MessageFns<TierStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3240,15 +3238,15 @@ function createBaseSilentClients(): SilentClients {
 }
 
 export const SilentClients: MessageFns<SilentClients> = {
-  encode(message: SilentClients, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SilentClients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clients) {
       SilentClient.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SilentClients {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SilentClients {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3294,7 +3292,7 @@ function createBaseSilentClient(): SilentClient {
 }
 
 export const SilentClient: MessageFns<SilentClient> = {
-  encode(message: SilentClient, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SilentClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -3319,8 +3317,8 @@ export const SilentClient: MessageFns<SilentClient> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SilentClient {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SilentClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3337,7 +3335,7 @@ export const SilentClient: MessageFns<SilentClient> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3361,7 +3359,7 @@ export const SilentClient: MessageFns<SilentClient> = {
               break;
             }
 
-            message.silentMs = reader.uint64();
+            message.silentMs = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -3385,7 +3383,7 @@ export const SilentClient: MessageFns<SilentClient> = {
               break;
             }
 
-            message.waitMs = reader.uint64();
+            message.waitMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3406,7 +3404,7 @@ function createBaseServerChoices(): ServerChoices {
 }
 
 export const ServerChoices: MessageFns<ServerChoices> = {
-  encode(message: ServerChoices, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ServerChoices, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.gcGraceMs !== undefined) {
       writer.uint32(8).uint64(message.gcGraceMs);
     }
@@ -3419,8 +3417,8 @@ export const ServerChoices: MessageFns<ServerChoices> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ServerChoices {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerChoices {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3437,7 +3435,7 @@ export const ServerChoices: MessageFns<ServerChoices> = {
               break;
             }
 
-            message.gcGraceMs = reader.uint64();
+            message.gcGraceMs = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3474,7 +3472,7 @@ function createBaseGraceStatus(): GraceStatus {
 }
 
 export const GraceStatus: MessageFns<GraceStatus> = {
-  encode(message: GraceStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GraceStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.graceMs !== 0) {
       writer.uint32(8).uint64(message.graceMs);
     }
@@ -3487,8 +3485,8 @@ export const GraceStatus: MessageFns<GraceStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GraceStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GraceStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3505,7 +3503,7 @@ export const GraceStatus: MessageFns<GraceStatus> = {
               break;
             }
 
-            message.graceMs = reader.uint64();
+            message.graceMs = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3542,7 +3540,7 @@ function createBaseContentTotals(): ContentTotals {
 }
 
 export const ContentTotals: MessageFns<ContentTotals> = {
-  encode(message: ContentTotals, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ContentTotals, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inodes !== 0) {
       writer.uint32(8).uint64(message.inodes);
     }
@@ -3555,8 +3553,8 @@ export const ContentTotals: MessageFns<ContentTotals> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ContentTotals {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ContentTotals {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3573,7 +3571,7 @@ export const ContentTotals: MessageFns<ContentTotals> = {
               break;
             }
 
-            message.inodes = reader.uint64();
+            message.inodes = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3581,7 +3579,7 @@ export const ContentTotals: MessageFns<ContentTotals> = {
               break;
             }
 
-            message.fileBytes = reader.uint64();
+            message.fileBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3589,7 +3587,7 @@ export const ContentTotals: MessageFns<ContentTotals> = {
               break;
             }
 
-            message.blockBytes = reader.uint64();
+            message.blockBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3610,7 +3608,7 @@ function createBaseRequestCount(): RequestCount {
 }
 
 export const RequestCount: MessageFns<RequestCount> = {
-  encode(message: RequestCount, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RequestCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.role !== "") {
       writer.uint32(10).string(message.role);
     }
@@ -3626,8 +3624,8 @@ export const RequestCount: MessageFns<RequestCount> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RequestCount {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3660,7 +3658,7 @@ export const RequestCount: MessageFns<RequestCount> = {
               break;
             }
 
-            message.count = reader.uint64();
+            message.count = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3689,7 +3687,7 @@ function createBaseKeyStatus(): KeyStatus {
 }
 
 export const KeyStatus: MessageFns<KeyStatus> = {
-  encode(message: KeyStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: KeyStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.fingerprint !== "") {
       writer.uint32(10).string(message.fingerprint);
     }
@@ -3705,8 +3703,8 @@ export const KeyStatus: MessageFns<KeyStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): KeyStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3731,7 +3729,7 @@ export const KeyStatus: MessageFns<KeyStatus> = {
               break;
             }
 
-            message.certificateExpiresSec = reader.uint64();
+            message.certificateExpiresSec = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3768,7 +3766,7 @@ function createBaseServerAddress(): ServerAddress {
 }
 
 export const ServerAddress: MessageFns<ServerAddress> = {
-  encode(message: ServerAddress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ServerAddress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -3778,8 +3776,8 @@ export const ServerAddress: MessageFns<ServerAddress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ServerAddress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerAddress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3839,7 +3837,7 @@ function createBaseRaftStatus(): RaftStatus {
 }
 
 export const RaftStatus: MessageFns<RaftStatus> = {
-  encode(message: RaftStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.role !== "") {
       writer.uint32(10).string(message.role);
     }
@@ -3882,8 +3880,8 @@ export const RaftStatus: MessageFns<RaftStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3908,7 +3906,7 @@ export const RaftStatus: MessageFns<RaftStatus> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3916,7 +3914,7 @@ export const RaftStatus: MessageFns<RaftStatus> = {
               break;
             }
 
-            message.commitIndex = reader.uint64();
+            message.commitIndex = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3924,7 +3922,7 @@ export const RaftStatus: MessageFns<RaftStatus> = {
               break;
             }
 
-            message.appliedIndex = reader.uint64();
+            message.appliedIndex = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -3932,7 +3930,7 @@ export const RaftStatus: MessageFns<RaftStatus> = {
               break;
             }
 
-            message.lastIndex = reader.uint64();
+            message.lastIndex = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3940,7 +3938,7 @@ export const RaftStatus: MessageFns<RaftStatus> = {
               break;
             }
 
-            message.firstIndex = reader.uint64();
+            message.firstIndex = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -4017,7 +4015,7 @@ function createBaseLostEntriesStatus(): LostEntriesStatus {
 }
 
 export const LostEntriesStatus: MessageFns<LostEntriesStatus> = {
-  encode(message: LostEntriesStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LostEntriesStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.acknowledged !== 0) {
       writer.uint32(8).uint64(message.acknowledged);
     }
@@ -4030,8 +4028,8 @@ export const LostEntriesStatus: MessageFns<LostEntriesStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LostEntriesStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LostEntriesStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4048,7 +4046,7 @@ export const LostEntriesStatus: MessageFns<LostEntriesStatus> = {
               break;
             }
 
-            message.acknowledged = reader.uint64();
+            message.acknowledged = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4056,7 +4054,7 @@ export const LostEntriesStatus: MessageFns<LostEntriesStatus> = {
               break;
             }
 
-            message.lastIndex = reader.uint64();
+            message.lastIndex = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4085,7 +4083,7 @@ function createBaseStateCheckStatus(): StateCheckStatus {
 }
 
 export const StateCheckStatus: MessageFns<StateCheckStatus> = {
-  encode(message: StateCheckStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StateCheckStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -4101,8 +4099,8 @@ export const StateCheckStatus: MessageFns<StateCheckStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StateCheckStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StateCheckStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4119,7 +4117,7 @@ export const StateCheckStatus: MessageFns<StateCheckStatus> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4164,7 +4162,7 @@ function createBaseRaftPeerProgress(): RaftPeerProgress {
 }
 
 export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
-  encode(message: RaftPeerProgress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftPeerProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -4183,8 +4181,8 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftPeerProgress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftPeerProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4209,7 +4207,7 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
               break;
             }
 
-            message.matchIndex = reader.uint64();
+            message.matchIndex = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4233,7 +4231,7 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
               break;
             }
 
-            message.lagMs = reader.uint64();
+            message.lagMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4254,7 +4252,7 @@ function createBaseBlockNodesRequest(): BlockNodesRequest {
 }
 
 export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
-  encode(message: BlockNodesRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.change !== undefined) {
       ChangeBlockNode.encode(message.change, writer.uint32(10).fork()).join();
     }
@@ -4264,8 +4262,8 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodesRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4311,7 +4309,7 @@ function createBaseChangeBlockNode(): ChangeBlockNode {
 }
 
 export const ChangeBlockNode: MessageFns<ChangeBlockNode> = {
-  encode(message: ChangeBlockNode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeBlockNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -4324,8 +4322,8 @@ export const ChangeBlockNode: MessageFns<ChangeBlockNode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeBlockNode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeBlockNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4379,7 +4377,7 @@ function createBaseBlockNodesReply(): BlockNodesReply {
 }
 
 export const BlockNodesReply: MessageFns<BlockNodesReply> = {
-  encode(message: BlockNodesReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodesReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "nodes":
         BlockNodes.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -4397,8 +4395,8 @@ export const BlockNodesReply: MessageFns<BlockNodesReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodesReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodesReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4460,7 +4458,7 @@ function createBaseBlockNodes(): BlockNodes {
 }
 
 export const BlockNodes: MessageFns<BlockNodes> = {
-  encode(message: BlockNodes, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.nodes) {
       BlockNodeState.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -4473,8 +4471,8 @@ export const BlockNodes: MessageFns<BlockNodes> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodes {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4528,7 +4526,7 @@ function createBaseBlockNodeRefusal(): BlockNodeRefusal {
 }
 
 export const BlockNodeRefusal: MessageFns<BlockNodeRefusal> = {
-  encode(message: BlockNodeRefusal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.reason !== "") {
       writer.uint32(10).string(message.reason);
     }
@@ -4538,8 +4536,8 @@ export const BlockNodeRefusal: MessageFns<BlockNodeRefusal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeRefusal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4585,7 +4583,7 @@ function createBaseRemovalCost(): RemovalCost {
 }
 
 export const RemovalCost: MessageFns<RemovalCost> = {
-  encode(message: RemovalCost, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemovalCost, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.lostBlocks !== 0) {
       writer.uint32(8).uint64(message.lostBlocks);
     }
@@ -4601,8 +4599,8 @@ export const RemovalCost: MessageFns<RemovalCost> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemovalCost {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemovalCost {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4619,7 +4617,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
               break;
             }
 
-            message.lostBlocks = reader.uint64();
+            message.lostBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4627,7 +4625,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
               break;
             }
 
-            message.lostBytes = reader.uint64();
+            message.lostBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4635,7 +4633,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
               break;
             }
 
-            message.thinBlocks = reader.uint64();
+            message.thinBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4643,7 +4641,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
               break;
             }
 
-            message.thinBytes = reader.uint64();
+            message.thinBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4664,7 +4662,7 @@ function createBaseClientsRequest(): ClientsRequest {
 }
 
 export const ClientsRequest: MessageFns<ClientsRequest> = {
-  encode(message: ClientsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "add":
         ClientRights.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -4691,8 +4689,8 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4778,7 +4776,7 @@ function createBaseClientsReply(): ClientsReply {
 }
 
 export const ClientsReply: MessageFns<ClientsReply> = {
-  encode(message: ClientsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "clients":
         Clients.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -4796,8 +4794,8 @@ export const ClientsReply: MessageFns<ClientsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4859,15 +4857,15 @@ function createBaseClients(): Clients {
 }
 
 export const Clients: MessageFns<Clients> = {
-  encode(message: Clients, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Clients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clients) {
       ClientState.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Clients {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Clients {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4905,7 +4903,7 @@ function createBaseClientState(): ClientState {
 }
 
 export const ClientState: MessageFns<ClientState> = {
-  encode(message: ClientState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.rights !== undefined) {
       ClientRights.encode(message.rights, writer.uint32(10).fork()).join();
     }
@@ -4918,8 +4916,8 @@ export const ClientState: MessageFns<ClientState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4973,7 +4971,7 @@ function createBaseLinksRequest(): LinksRequest {
 }
 
 export const LinksRequest: MessageFns<LinksRequest> = {
-  encode(message: LinksRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LinksRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.login !== undefined) {
       Login.encode(message.login, writer.uint32(10).fork()).join();
     }
@@ -4991,8 +4989,8 @@ export const LinksRequest: MessageFns<LinksRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LinksRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LinksRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5054,7 +5052,7 @@ function createBaseLogin(): Login {
 }
 
 export const Login: MessageFns<Login> = {
-  encode(message: Login, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Login, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -5067,8 +5065,8 @@ export const Login: MessageFns<Login> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Login {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Login {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5118,11 +5116,11 @@ export const Login: MessageFns<Login> = {
 };
 
 function createBaseNewLink(): NewLink {
-  return { id: "", ino: 0, isDirectory: false, path: EMPTY_BYTES, lifeSec: 0 };
+  return { id: "", ino: 0, isDirectory: false, path: new Uint8Array(0), lifeSec: 0 };
 }
 
 export const NewLink: MessageFns<NewLink> = {
-  encode(message: NewLink, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NewLink, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -5141,8 +5139,8 @@ export const NewLink: MessageFns<NewLink> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NewLink {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NewLink {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5167,7 +5165,7 @@ export const NewLink: MessageFns<NewLink> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -5212,7 +5210,7 @@ function createBaseLinksReply(): LinksReply {
 }
 
 export const LinksReply: MessageFns<LinksReply> = {
-  encode(message: LinksReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LinksReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "links":
         Links.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -5227,8 +5225,8 @@ export const LinksReply: MessageFns<LinksReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LinksReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LinksReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5282,7 +5280,7 @@ function createBaseLinks(): Links {
 }
 
 export const Links: MessageFns<Links> = {
-  encode(message: Links, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Links, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.links) {
       LinkState.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -5292,8 +5290,8 @@ export const Links: MessageFns<Links> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Links {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Links {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5318,7 +5316,7 @@ export const Links: MessageFns<Links> = {
               break;
             }
 
-            message.nowMs = reader.uint64();
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5339,7 +5337,7 @@ function createBaseLinkState(): LinkState {
 }
 
 export const LinkState: MessageFns<LinkState> = {
-  encode(message: LinkState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LinkState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.link !== undefined) {
       SharedLink.encode(message.link, writer.uint32(10).fork()).join();
     }
@@ -5349,8 +5347,8 @@ export const LinkState: MessageFns<LinkState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LinkState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5396,7 +5394,7 @@ function createBaseLinkRefusal(): LinkRefusal {
 }
 
 export const LinkRefusal: MessageFns<LinkRefusal> = {
-  encode(message: LinkRefusal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LinkRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -5406,8 +5404,8 @@ export const LinkRefusal: MessageFns<LinkRefusal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LinkRefusal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5453,7 +5451,7 @@ function createBaseInvitationsRequest(): InvitationsRequest {
 }
 
 export const InvitationsRequest: MessageFns<InvitationsRequest> = {
-  encode(message: InvitationsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InvitationsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "add":
         Invitation.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -5465,8 +5463,8 @@ export const InvitationsRequest: MessageFns<InvitationsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InvitationsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InvitationsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5512,7 +5510,7 @@ function createBaseInvitationsReply(): InvitationsReply {
 }
 
 export const InvitationsReply: MessageFns<InvitationsReply> = {
-  encode(message: InvitationsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InvitationsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "invitations":
         Invitations.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -5527,8 +5525,8 @@ export const InvitationsReply: MessageFns<InvitationsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InvitationsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InvitationsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5582,7 +5580,7 @@ function createBaseInvitations(): Invitations {
 }
 
 export const Invitations: MessageFns<Invitations> = {
-  encode(message: Invitations, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Invitations, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.invitations) {
       Invitation.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -5598,8 +5596,8 @@ export const Invitations: MessageFns<Invitations> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Invitations {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Invitations {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5624,7 +5622,7 @@ export const Invitations: MessageFns<Invitations> = {
               break;
             }
 
-            message.nowMs = reader.uint64();
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -5661,7 +5659,7 @@ function createBaseRedeemRequest(): RedeemRequest {
 }
 
 export const RedeemRequest: MessageFns<RedeemRequest> = {
-  encode(message: RedeemRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RedeemRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -5677,8 +5675,8 @@ export const RedeemRequest: MessageFns<RedeemRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RedeemRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RedeemRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5740,7 +5738,7 @@ function createBaseNewServer(): NewServer {
 }
 
 export const NewServer: MessageFns<NewServer> = {
-  encode(message: NewServer, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NewServer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.address !== "") {
       writer.uint32(10).string(message.address);
     }
@@ -5753,8 +5751,8 @@ export const NewServer: MessageFns<NewServer> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NewServer {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NewServer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5808,7 +5806,7 @@ function createBaseRedeemReply(): RedeemReply {
 }
 
 export const RedeemReply: MessageFns<RedeemReply> = {
-  encode(message: RedeemReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RedeemReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "welcome":
         Welcome.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -5823,8 +5821,8 @@ export const RedeemReply: MessageFns<RedeemReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RedeemReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RedeemReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5888,7 +5886,7 @@ function createBaseWelcome(): Welcome {
 }
 
 export const Welcome: MessageFns<Welcome> = {
-  encode(message: Welcome, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Welcome, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -5919,8 +5917,8 @@ export const Welcome: MessageFns<Welcome> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Welcome {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Welcome {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5961,7 +5959,7 @@ export const Welcome: MessageFns<Welcome> = {
               break;
             }
 
-            message.nowMs = reader.uint64();
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -6022,7 +6020,7 @@ function createBaseRedeemRefusal(): RedeemRefusal {
 }
 
 export const RedeemRefusal: MessageFns<RedeemRefusal> = {
-  encode(message: RedeemRefusal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RedeemRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.reason !== "") {
       writer.uint32(10).string(message.reason);
     }
@@ -6035,8 +6033,8 @@ export const RedeemRefusal: MessageFns<RedeemRefusal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RedeemRefusal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RedeemRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6090,7 +6088,7 @@ function createBaseDoneReply(): DoneReply {
 }
 
 export const DoneReply: MessageFns<DoneReply> = {
-  encode(message: DoneReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DoneReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "done":
         writer.uint32(8).bool(message.result.value);
@@ -6105,8 +6103,8 @@ export const DoneReply: MessageFns<DoneReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DoneReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DoneReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6160,12 +6158,12 @@ function createBaseRevokeOwnKeyRequest(): RevokeOwnKeyRequest {
 }
 
 export const RevokeOwnKeyRequest: MessageFns<RevokeOwnKeyRequest> = {
-  encode(_: RevokeOwnKeyRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: RevokeOwnKeyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RevokeOwnKeyRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokeOwnKeyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6195,7 +6193,7 @@ function createBaseSessionsRequest(): SessionsRequest {
 }
 
 export const SessionsRequest: MessageFns<SessionsRequest> = {
-  encode(message: SessionsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== undefined) {
       writer.uint32(8).uint64(message.session);
     }
@@ -6205,8 +6203,8 @@ export const SessionsRequest: MessageFns<SessionsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6223,7 +6221,7 @@ export const SessionsRequest: MessageFns<SessionsRequest> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6252,7 +6250,7 @@ function createBaseSessionsReply(): SessionsReply {
 }
 
 export const SessionsReply: MessageFns<SessionsReply> = {
-  encode(message: SessionsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.result?.$case) {
       case "sessions":
         Sessions.encode(message.result.value, writer.uint32(10).fork()).join();
@@ -6267,8 +6265,8 @@ export const SessionsReply: MessageFns<SessionsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6322,15 +6320,15 @@ function createBaseEvictRequest(): EvictRequest {
 }
 
 export const EvictRequest: MessageFns<EvictRequest> = {
-  encode(message: EvictRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: EvictRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): EvictRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): EvictRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6347,7 +6345,7 @@ export const EvictRequest: MessageFns<EvictRequest> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6368,7 +6366,7 @@ function createBaseSessions(): Sessions {
 }
 
 export const Sessions: MessageFns<Sessions> = {
-  encode(message: Sessions, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Sessions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.sessions) {
       SessionState.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -6378,8 +6376,8 @@ export const Sessions: MessageFns<Sessions> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Sessions {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Sessions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6438,7 +6436,7 @@ function createBaseSessionState(): SessionState {
 }
 
 export const SessionState: MessageFns<SessionState> = {
-  encode(message: SessionState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -6478,8 +6476,8 @@ export const SessionState: MessageFns<SessionState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6496,7 +6494,7 @@ export const SessionState: MessageFns<SessionState> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6536,7 +6534,7 @@ export const SessionState: MessageFns<SessionState> = {
               break;
             }
 
-            message.silentMs = reader.uint64();
+            message.silentMs = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -6605,7 +6603,7 @@ function createBaseHeldItem(): HeldItem {
 }
 
 export const HeldItem: MessageFns<HeldItem> = {
-  encode(message: HeldItem, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HeldItem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -6618,8 +6616,8 @@ export const HeldItem: MessageFns<HeldItem> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HeldItem {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HeldItem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6636,7 +6634,7 @@ export const HeldItem: MessageFns<HeldItem> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6673,7 +6671,7 @@ function createBaseItemLock(): ItemLock {
 }
 
 export const ItemLock: MessageFns<ItemLock> = {
-  encode(message: ItemLock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ItemLock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.flock !== false) {
       writer.uint32(8).bool(message.flock);
     }
@@ -6692,8 +6690,8 @@ export const ItemLock: MessageFns<ItemLock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ItemLock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ItemLock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6763,7 +6761,7 @@ function createBaseBootstrapRequest(): BootstrapRequest {
 }
 
 export const BootstrapRequest: MessageFns<BootstrapRequest> = {
-  encode(message: BootstrapRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BootstrapRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -6773,8 +6771,8 @@ export const BootstrapRequest: MessageFns<BootstrapRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BootstrapRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BootstrapRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6820,7 +6818,7 @@ function createBaseBootstrapReply(): BootstrapReply {
 }
 
 export const BootstrapReply: MessageFns<BootstrapReply> = {
-  encode(message: BootstrapReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BootstrapReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -6842,8 +6840,8 @@ export const BootstrapReply: MessageFns<BootstrapReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BootstrapReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BootstrapReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6921,7 +6919,7 @@ function createBaseInitialMember(): InitialMember {
 }
 
 export const InitialMember: MessageFns<InitialMember> = {
-  encode(message: InitialMember, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InitialMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -6931,8 +6929,8 @@ export const InitialMember: MessageFns<InitialMember> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InitialMember {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InitialMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6973,7 +6971,18 @@ export const InitialMember: MessageFns<InitialMember> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/backup.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Milestone } from "./descent.ts";
 import { Attr, Extent, Time } from "./namespace.ts";
 
@@ -122,7 +120,7 @@ function createBaseBackupManifest(): BackupManifest {
     identity: "",
     epoch: "",
     baseMoment: 0,
-    page: EMPTY_BYTES,
+    page: new Uint8Array(0),
     sums: undefined,
     indexes: [],
     orderMs: 0,
@@ -136,7 +134,7 @@ function createBaseBackupManifest(): BackupManifest {
 }
 
 export const BackupManifest: MessageFns<BackupManifest> = {
-  encode(message: BackupManifest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupManifest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -188,8 +186,8 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupManifest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupManifest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -222,7 +220,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -246,7 +244,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.baseMoment = reader.uint64();
+            message.baseMoment = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -278,7 +276,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.orderMs = reader.uint64();
+            message.orderMs = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -286,7 +284,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.omittedFiles = reader.uint64();
+            message.omittedFiles = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -294,7 +292,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
               break;
             }
 
-            message.unreadableFiles = reader.uint64();
+            message.unreadableFiles = longToNumber(reader.uint64());
             continue;
           }
           case 13: {
@@ -347,7 +345,7 @@ function createBaseBackupSums(): BackupSums {
 }
 
 export const BackupSums: MessageFns<BackupSums> = {
-  encode(message: BackupSums, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupSums, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.files !== 0) {
       writer.uint32(8).uint64(message.files);
     }
@@ -360,8 +358,8 @@ export const BackupSums: MessageFns<BackupSums> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupSums {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupSums {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -378,7 +376,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -386,7 +384,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.directories = reader.uint64();
+            message.directories = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -394,7 +392,7 @@ export const BackupSums: MessageFns<BackupSums> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -415,7 +413,7 @@ function createBaseBackupPage(): BackupPage {
 }
 
 export const BackupPage: MessageFns<BackupPage> = {
-  encode(message: BackupPage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       BackupEntry.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -428,8 +426,8 @@ export const BackupPage: MessageFns<BackupPage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupPage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -479,11 +477,11 @@ export const BackupPage: MessageFns<BackupPage> = {
 };
 
 function createBaseBackupEntry(): BackupEntry {
-  return { name: EMPTY_BYTES, attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
+  return { name: new Uint8Array(0), attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
 }
 
 export const BackupEntry: MessageFns<BackupEntry> = {
-  encode(message: BackupEntry, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name.length !== 0) {
       writer.uint32(10).bytes(message.name);
     }
@@ -505,8 +503,8 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupEntry {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -584,15 +582,15 @@ function createBaseOmittedPaths(): OmittedPaths {
 }
 
 export const OmittedPaths: MessageFns<OmittedPaths> = {
-  encode(message: OmittedPaths, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OmittedPaths, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.paths) {
       writer.uint32(10).string(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OmittedPaths {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OmittedPaths {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -626,11 +624,11 @@ export const OmittedPaths: MessageFns<OmittedPaths> = {
 };
 
 function createBaseBackupXattr(): BackupXattr {
-  return { name: EMPTY_BYTES, value: EMPTY_BYTES };
+  return { name: new Uint8Array(0), value: new Uint8Array(0) };
 }
 
 export const BackupXattr: MessageFns<BackupXattr> = {
-  encode(message: BackupXattr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupXattr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name.length !== 0) {
       writer.uint32(10).bytes(message.name);
     }
@@ -640,8 +638,8 @@ export const BackupXattr: MessageFns<BackupXattr> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupXattr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupXattr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -687,7 +685,7 @@ function createBaseBackupIndex(): BackupIndex {
 }
 
 export const BackupIndex: MessageFns<BackupIndex> = {
-  encode(message: BackupIndex, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BackupIndex, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.bundles) {
       Bundle.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -700,8 +698,8 @@ export const BackupIndex: MessageFns<BackupIndex> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BackupIndex {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupIndex {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -755,7 +753,7 @@ function createBaseBundle(): Bundle {
 }
 
 export const Bundle: MessageFns<Bundle> = {
-  encode(message: Bundle, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Bundle, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -768,8 +766,8 @@ export const Bundle: MessageFns<Bundle> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Bundle {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Bundle {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -819,11 +817,11 @@ export const Bundle: MessageFns<Bundle> = {
 };
 
 function createBaseBundledBlock(): BundledBlock {
-  return { id: EMPTY_BYTES, offset: 0, size: 0 };
+  return { id: new Uint8Array(0), offset: 0, size: 0 };
 }
 
 export const BundledBlock: MessageFns<BundledBlock> = {
-  encode(message: BundledBlock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BundledBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id.length !== 0) {
       writer.uint32(10).bytes(message.id);
     }
@@ -836,8 +834,8 @@ export const BundledBlock: MessageFns<BundledBlock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BundledBlock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BundledBlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -886,7 +884,18 @@ export const BundledBlock: MessageFns<BundledBlock> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/block.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { BlockNodeMode, DrainProgress } from "./namespace.ts";
 import { FragmentsReply, FragmentsRequest, TierCall, TierCallReply, TierWork } from "./tiers.ts";
 
@@ -545,7 +543,7 @@ function createBaseBlockRequest(): BlockRequest {
 }
 
 export const BlockRequest: MessageFns<BlockRequest> = {
-  encode(message: BlockRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -599,8 +597,8 @@ export const BlockRequest: MessageFns<BlockRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -617,7 +615,7 @@ export const BlockRequest: MessageFns<BlockRequest> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 50: {
@@ -625,7 +623,7 @@ export const BlockRequest: MessageFns<BlockRequest> = {
               break;
             }
 
-            message.cancel = reader.uint64();
+            message.cancel = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -758,7 +756,7 @@ function createBaseBlockReply(): BlockReply {
 }
 
 export const BlockReply: MessageFns<BlockReply> = {
-  encode(message: BlockReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -815,8 +813,8 @@ export const BlockReply: MessageFns<BlockReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -833,7 +831,7 @@ export const BlockReply: MessageFns<BlockReply> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 50: {
@@ -982,7 +980,7 @@ function createBaseBlockError(): BlockError {
 }
 
 export const BlockError: MessageFns<BlockError> = {
-  encode(message: BlockError, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockError, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.code !== 0) {
       writer.uint32(8).int32(message.code);
     }
@@ -992,8 +990,8 @@ export const BlockError: MessageFns<BlockError> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockError {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockError {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1039,7 +1037,7 @@ function createBaseBlockHello(): BlockHello {
 }
 
 export const BlockHello: MessageFns<BlockHello> = {
-  encode(message: BlockHello, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockHello, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1052,8 +1050,8 @@ export const BlockHello: MessageFns<BlockHello> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockHello {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockHello {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1107,7 +1105,7 @@ function createBaseNodeOrigin(): NodeOrigin {
 }
 
 export const NodeOrigin: MessageFns<NodeOrigin> = {
-  encode(message: NodeOrigin, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NodeOrigin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -1120,8 +1118,8 @@ export const NodeOrigin: MessageFns<NodeOrigin> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NodeOrigin {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeOrigin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1175,7 +1173,7 @@ function createBaseBlockHelloReply(): BlockHelloReply {
 }
 
 export const BlockHelloReply: MessageFns<BlockHelloReply> = {
-  encode(message: BlockHelloReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockHelloReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1194,8 +1192,8 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockHelloReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockHelloReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1261,11 +1259,11 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
 };
 
 function createBaseStoreFiles(): StoreFiles {
-  return { directory: "", storeId: EMPTY_BYTES };
+  return { directory: "", storeId: new Uint8Array(0) };
 }
 
 export const StoreFiles: MessageFns<StoreFiles> = {
-  encode(message: StoreFiles, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StoreFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.directory !== "") {
       writer.uint32(10).string(message.directory);
     }
@@ -1275,8 +1273,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StoreFiles {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StoreFiles {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1319,8 +1317,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
 
 function createBasePutBlock(): PutBlock {
   return {
-    blockId: EMPTY_BYTES,
-    data: EMPTY_BYTES,
+    blockId: new Uint8Array(0),
+    data: new Uint8Array(0),
     replicate: false,
     uploadedAt: undefined,
     length: undefined,
@@ -1330,7 +1328,7 @@ function createBasePutBlock(): PutBlock {
 }
 
 export const PutBlock: MessageFns<PutBlock> = {
-  encode(message: PutBlock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PutBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1355,8 +1353,8 @@ export const PutBlock: MessageFns<PutBlock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PutBlock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PutBlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1397,7 +1395,7 @@ export const PutBlock: MessageFns<PutBlock> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1442,7 +1440,7 @@ function createBasePutReply(): PutReply {
 }
 
 export const PutReply: MessageFns<PutReply> = {
-  encode(message: PutReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PutReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.durableCopies !== 0) {
       writer.uint32(8).uint32(message.durableCopies);
     }
@@ -1452,8 +1450,8 @@ export const PutReply: MessageFns<PutReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PutReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PutReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1496,7 +1494,7 @@ export const PutReply: MessageFns<PutReply> = {
 
 function createBaseGetBlock(): GetBlock {
   return {
-    blockId: EMPTY_BYTES,
+    blockId: new Uint8Array(0),
     withUploadedAt: undefined,
     leaves: undefined,
     compressed: undefined,
@@ -1507,7 +1505,7 @@ function createBaseGetBlock(): GetBlock {
 }
 
 export const GetBlock: MessageFns<GetBlock> = {
-  encode(message: GetBlock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1532,8 +1530,8 @@ export const GetBlock: MessageFns<GetBlock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetBlock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetBlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1619,7 +1617,7 @@ function createBaseLeafRange(): LeafRange {
 }
 
 export const LeafRange: MessageFns<LeafRange> = {
-  encode(message: LeafRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LeafRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.first !== 0) {
       writer.uint32(8).uint32(message.first);
     }
@@ -1632,8 +1630,8 @@ export const LeafRange: MessageFns<LeafRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LeafRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LeafRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1683,11 +1681,11 @@ export const LeafRange: MessageFns<LeafRange> = {
 };
 
 function createBaseGetReply(): GetReply {
-  return { data: EMPTY_BYTES, uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
+  return { data: new Uint8Array(0), uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
 }
 
 export const GetReply: MessageFns<GetReply> = {
-  encode(message: GetReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.data.length !== 0) {
       writer.uint32(10).bytes(message.data);
     }
@@ -1706,8 +1704,8 @@ export const GetReply: MessageFns<GetReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1732,7 +1730,7 @@ export const GetReply: MessageFns<GetReply> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1777,7 +1775,7 @@ function createBaseBlockPlace(): BlockPlace {
 }
 
 export const BlockPlace: MessageFns<BlockPlace> = {
-  encode(message: BlockPlace, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.segment !== 0) {
       writer.uint32(8).uint32(message.segment);
     }
@@ -1793,8 +1791,8 @@ export const BlockPlace: MessageFns<BlockPlace> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockPlace {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockPlace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1856,15 +1854,15 @@ function createBaseLocateBlocks(): LocateBlocks {
 }
 
 export const LocateBlocks: MessageFns<LocateBlocks> = {
-  encode(message: LocateBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LocateBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LocateBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LocateBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1902,15 +1900,15 @@ function createBaseLocateReply(): LocateReply {
 }
 
 export const LocateReply: MessageFns<LocateReply> = {
-  encode(message: LocateReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LocateReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.copies) {
       LocatedCopy.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LocateReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LocateReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1948,7 +1946,7 @@ function createBaseLocatedCopy(): LocatedCopy {
 }
 
 export const LocatedCopy: MessageFns<LocatedCopy> = {
-  encode(message: LocatedCopy, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LocatedCopy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.at !== 0) {
       writer.uint32(8).uint32(message.at);
     }
@@ -1958,8 +1956,8 @@ export const LocatedCopy: MessageFns<LocatedCopy> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LocatedCopy {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LocatedCopy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2005,7 +2003,7 @@ function createBaseHasBlocks(): HasBlocks {
 }
 
 export const HasBlocks: MessageFns<HasBlocks> = {
-  encode(message: HasBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HasBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2015,8 +2013,8 @@ export const HasBlocks: MessageFns<HasBlocks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HasBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HasBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2041,7 +2039,7 @@ export const HasBlocks: MessageFns<HasBlocks> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2062,7 +2060,7 @@ function createBaseDeleteBlocks(): DeleteBlocks {
 }
 
 export const DeleteBlocks: MessageFns<DeleteBlocks> = {
-  encode(message: DeleteBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DeleteBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2072,8 +2070,8 @@ export const DeleteBlocks: MessageFns<DeleteBlocks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DeleteBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2098,7 +2096,7 @@ export const DeleteBlocks: MessageFns<DeleteBlocks> = {
               break;
             }
 
-            message.before = reader.uint64();
+            message.before = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2119,7 +2117,7 @@ function createBaseDeleteReply(): DeleteReply {
 }
 
 export const DeleteReply: MessageFns<DeleteReply> = {
-  encode(message: DeleteReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DeleteReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.deleted !== 0) {
       writer.uint32(8).uint32(message.deleted);
     }
@@ -2132,8 +2130,8 @@ export const DeleteReply: MessageFns<DeleteReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DeleteReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2158,7 +2156,7 @@ export const DeleteReply: MessageFns<DeleteReply> = {
               break;
             }
 
-            message.deletedBytes = reader.uint64();
+            message.deletedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2187,7 +2185,7 @@ function createBaseVerifyBlocks(): VerifyBlocks {
 }
 
 export const VerifyBlocks: MessageFns<VerifyBlocks> = {
-  encode(message: VerifyBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: VerifyBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2197,8 +2195,8 @@ export const VerifyBlocks: MessageFns<VerifyBlocks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): VerifyBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): VerifyBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2244,7 +2242,7 @@ function createBaseVerifyReply(): VerifyReply {
 }
 
 export const VerifyReply: MessageFns<VerifyReply> = {
-  encode(message: VerifyReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: VerifyReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.states.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.states) {
@@ -2255,8 +2253,8 @@ export const VerifyReply: MessageFns<VerifyReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): VerifyReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): VerifyReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2304,7 +2302,7 @@ function createBaseConfirmReplicas(): ConfirmReplicas {
 }
 
 export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
-  encode(message: ConfirmReplicas, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ConfirmReplicas, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2325,8 +2323,8 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ConfirmReplicas {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmReplicas {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2348,7 +2346,7 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
           }
           case 2: {
             if (tag === 16) {
-              message.uploadedAt.push(reader.uint64());
+              message.uploadedAt.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2356,7 +2354,7 @@ export const ConfirmReplicas: MessageFns<ConfirmReplicas> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.uploadedAt.push(reader.uint64());
+                message.uploadedAt.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -2400,7 +2398,7 @@ function createBaseConfirmReply(): ConfirmReply {
 }
 
 export const ConfirmReply: MessageFns<ConfirmReply> = {
-  encode(message: ConfirmReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ConfirmReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.confirmed.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.confirmed) {
@@ -2411,8 +2409,8 @@ export const ConfirmReply: MessageFns<ConfirmReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ConfirmReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2460,7 +2458,7 @@ function createBaseHasReply(): HasReply {
 }
 
 export const HasReply: MessageFns<HasReply> = {
-  encode(message: HasReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HasReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.present.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.present) {
@@ -2471,8 +2469,8 @@ export const HasReply: MessageFns<HasReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HasReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HasReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2516,11 +2514,11 @@ export const HasReply: MessageFns<HasReply> = {
 };
 
 function createBaseFindOwners(): FindOwners {
-  return { key: EMPTY_BYTES, count: 0 };
+  return { key: new Uint8Array(0), count: 0 };
 }
 
 export const FindOwners: MessageFns<FindOwners> = {
-  encode(message: FindOwners, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FindOwners, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
@@ -2530,8 +2528,8 @@ export const FindOwners: MessageFns<FindOwners> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FindOwners {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FindOwners {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2573,11 +2571,11 @@ export const FindOwners: MessageFns<FindOwners> = {
 };
 
 function createBaseRingMember(): RingMember {
-  return { position: EMPTY_BYTES, nodeId: "", address: "" };
+  return { position: new Uint8Array(0), nodeId: "", address: "" };
 }
 
 export const RingMember: MessageFns<RingMember> = {
-  encode(message: RingMember, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.position.length !== 0) {
       writer.uint32(10).bytes(message.position);
     }
@@ -2590,8 +2588,8 @@ export const RingMember: MessageFns<RingMember> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingMember {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2641,11 +2639,11 @@ export const RingMember: MessageFns<RingMember> = {
 };
 
 function createBaseOwnersReply(): OwnersReply {
-  return { done: false, owners: [], nextHop: undefined, rangeStart: EMPTY_BYTES, rangeEnd: EMPTY_BYTES };
+  return { done: false, owners: [], nextHop: undefined, rangeStart: new Uint8Array(0), rangeEnd: new Uint8Array(0) };
 }
 
 export const OwnersReply: MessageFns<OwnersReply> = {
-  encode(message: OwnersReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OwnersReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.done !== false) {
       writer.uint32(8).bool(message.done);
     }
@@ -2664,8 +2662,8 @@ export const OwnersReply: MessageFns<OwnersReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OwnersReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OwnersReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2735,15 +2733,15 @@ function createBaseRingExchanges(): RingExchanges {
 }
 
 export const RingExchanges: MessageFns<RingExchanges> = {
-  encode(message: RingExchanges, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingExchanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.exchanges) {
       RingExchange.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingExchanges {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingExchanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2781,15 +2779,15 @@ function createBaseRingExchangesReply(): RingExchangesReply {
 }
 
 export const RingExchangesReply: MessageFns<RingExchangesReply> = {
-  encode(message: RingExchangesReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingExchangesReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.replies) {
       RingExchangeReply.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingExchangesReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingExchangesReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2823,11 +2821,11 @@ export const RingExchangesReply: MessageFns<RingExchangesReply> = {
 };
 
 function createBaseRingExchange(): RingExchange {
-  return { target: EMPTY_BYTES, sender: undefined, body: undefined };
+  return { target: new Uint8Array(0), sender: undefined, body: undefined };
 }
 
 export const RingExchange: MessageFns<RingExchange> = {
-  encode(message: RingExchange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingExchange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.target.length !== 0) {
       writer.uint32(10).bytes(message.target);
     }
@@ -2851,8 +2849,8 @@ export const RingExchange: MessageFns<RingExchange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingExchange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingExchange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2930,12 +2928,12 @@ function createBaseRingGetNeighbors(): RingGetNeighbors {
 }
 
 export const RingGetNeighbors: MessageFns<RingGetNeighbors> = {
-  encode(_: RingGetNeighbors, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: RingGetNeighbors, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingGetNeighbors {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingGetNeighbors {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2965,12 +2963,12 @@ function createBaseRingNotify(): RingNotify {
 }
 
 export const RingNotify: MessageFns<RingNotify> = {
-  encode(_: RingNotify, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: RingNotify, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingNotify {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingNotify {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2996,19 +2994,19 @@ export const RingNotify: MessageFns<RingNotify> = {
 };
 
 function createBaseRingFindSuccessor(): RingFindSuccessor {
-  return { key: EMPTY_BYTES };
+  return { key: new Uint8Array(0) };
 }
 
 export const RingFindSuccessor: MessageFns<RingFindSuccessor> = {
-  encode(message: RingFindSuccessor, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingFindSuccessor, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingFindSuccessor {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingFindSuccessor {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3046,7 +3044,7 @@ function createBaseRingLeave(): RingLeave {
 }
 
 export const RingLeave: MessageFns<RingLeave> = {
-  encode(message: RingLeave, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingLeave, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.predecessor !== undefined) {
       RingMember.encode(message.predecessor, writer.uint32(10).fork()).join();
     }
@@ -3056,8 +3054,8 @@ export const RingLeave: MessageFns<RingLeave> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingLeave {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingLeave {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3103,7 +3101,7 @@ function createBaseRingExchangeReply(): RingExchangeReply {
 }
 
 export const RingExchangeReply: MessageFns<RingExchangeReply> = {
-  encode(message: RingExchangeReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RingExchangeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.predecessor !== undefined) {
       RingMember.encode(message.predecessor, writer.uint32(10).fork()).join();
     }
@@ -3122,8 +3120,8 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RingExchangeReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RingExchangeReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3189,11 +3187,11 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
 };
 
 function createBaseListBlocks(): ListBlocks {
-  return { after: EMPTY_BYTES, until: EMPTY_BYTES, limit: 0 };
+  return { after: new Uint8Array(0), until: new Uint8Array(0), limit: 0 };
 }
 
 export const ListBlocks: MessageFns<ListBlocks> = {
-  encode(message: ListBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.after.length !== 0) {
       writer.uint32(10).bytes(message.after);
     }
@@ -3206,8 +3204,8 @@ export const ListBlocks: MessageFns<ListBlocks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3261,7 +3259,7 @@ function createBaseListReply(): ListReply {
 }
 
 export const ListReply: MessageFns<ListReply> = {
-  encode(message: ListReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -3285,8 +3283,8 @@ export const ListReply: MessageFns<ListReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3334,7 +3332,7 @@ export const ListReply: MessageFns<ListReply> = {
           }
           case 4: {
             if (tag === 32) {
-              message.uploadedAt.push(reader.uint64());
+              message.uploadedAt.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -3342,7 +3340,7 @@ export const ListReply: MessageFns<ListReply> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.uploadedAt.push(reader.uint64());
+                message.uploadedAt.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -3368,15 +3366,15 @@ function createBaseNodeInfoRequest(): NodeInfoRequest {
 }
 
 export const NodeInfoRequest: MessageFns<NodeInfoRequest> = {
-  encode(message: NodeInfoRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NodeInfoRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.withRing !== false) {
       writer.uint32(8).bool(message.withRing);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NodeInfoRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeInfoRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3446,7 +3444,7 @@ function createBaseNodeInfo(): NodeInfo {
 }
 
 export const NodeInfo: MessageFns<NodeInfo> = {
-  encode(message: NodeInfo, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NodeInfo, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.nodeId !== "") {
       writer.uint32(10).string(message.nodeId);
     }
@@ -3543,8 +3541,8 @@ export const NodeInfo: MessageFns<NodeInfo> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NodeInfo {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeInfo {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3593,7 +3591,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.blocks = reader.uint64();
+            message.blocks = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3601,7 +3599,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.storedBytes = reader.uint64();
+            message.storedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -3609,7 +3607,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.capacityBytes = reader.uint64();
+            message.capacityBytes = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -3617,7 +3615,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.availableBytes = reader.uint64();
+            message.availableBytes = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -3649,7 +3647,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.corruptFound = reader.uint64();
+            message.corruptFound = longToNumber(reader.uint64());
             continue;
           }
           case 13: {
@@ -3657,7 +3655,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.repaired = reader.uint64();
+            message.repaired = longToNumber(reader.uint64());
             continue;
           }
           case 14: {
@@ -3665,7 +3663,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.underReplicated = reader.uint64();
+            message.underReplicated = longToNumber(reader.uint64());
             continue;
           }
           case 15: {
@@ -3681,7 +3679,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.fileBytes = reader.uint64();
+            message.fileBytes = longToNumber(reader.uint64());
             continue;
           }
           case 17: {
@@ -3689,7 +3687,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deadBytes = reader.uint64();
+            message.deadBytes = longToNumber(reader.uint64());
             continue;
           }
           case 18: {
@@ -3697,7 +3695,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deletedBlocks = reader.uint64();
+            message.deletedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 19: {
@@ -3705,7 +3703,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.deletedBytes = reader.uint64();
+            message.deletedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 30: {
@@ -3761,7 +3759,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.badCopies = reader.uint64();
+            message.badCopies = longToNumber(reader.uint64());
             continue;
           }
           case 41: {
@@ -3777,7 +3775,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.quarantinedSegments = reader.uint64();
+            message.quarantinedSegments = longToNumber(reader.uint64());
             continue;
           }
           case 43: {
@@ -3785,7 +3783,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.quarantinedBytes = reader.uint64();
+            message.quarantinedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 44: {
@@ -3793,7 +3791,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
               break;
             }
 
-            message.liveBytes = reader.uint64();
+            message.liveBytes = longToNumber(reader.uint64());
             continue;
           }
           case 45: {
@@ -3834,7 +3832,7 @@ function createBaseRepairProgress(): RepairProgress {
 }
 
 export const RepairProgress: MessageFns<RepairProgress> = {
-  encode(message: RepairProgress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RepairProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.walking !== false) {
       writer.uint32(8).bool(message.walking);
     }
@@ -3871,8 +3869,8 @@ export const RepairProgress: MessageFns<RepairProgress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RepairProgress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RepairProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3897,7 +3895,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.checkedBlocks = reader.uint64();
+            message.checkedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3905,7 +3903,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.totalBlocks = reader.uint64();
+            message.totalBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3913,7 +3911,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.copiedBlocks = reader.uint64();
+            message.copiedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -3921,7 +3919,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.copiedBytes = reader.uint64();
+            message.copiedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3929,7 +3927,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.bytesPerSecondMax = reader.uint64();
+            message.bytesPerSecondMax = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -3937,7 +3935,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.droppedBlocks = reader.uint64();
+            message.droppedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -3945,7 +3943,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.droppedBytes = reader.uint64();
+            message.droppedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -3953,7 +3951,7 @@ export const RepairProgress: MessageFns<RepairProgress> = {
               break;
             }
 
-            message.excessReplicas = reader.uint64();
+            message.excessReplicas = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -4003,7 +4001,7 @@ function createBaseScrubStatus(): ScrubStatus {
 }
 
 export const ScrubStatus: MessageFns<ScrubStatus> = {
-  encode(message: ScrubStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ScrubStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.running !== false) {
       writer.uint32(8).bool(message.running);
     }
@@ -4043,8 +4041,8 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ScrubStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ScrubStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4077,7 +4075,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passBlocks = reader.uint64();
+            message.passBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4085,7 +4083,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passBytes = reader.uint64();
+            message.passBytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -4093,7 +4091,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.passes = reader.uint64();
+            message.passes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -4101,7 +4099,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.found = reader.uint64();
+            message.found = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -4109,7 +4107,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.healed = reader.uint64();
+            message.healed = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -4117,7 +4115,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassBlocks = reader.uint64();
+            message.lastPassBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -4125,7 +4123,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassBad = reader.uint64();
+            message.lastPassBad = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -4133,7 +4131,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassTookMs = reader.uint64();
+            message.lastPassTookMs = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -4141,7 +4139,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.lastPassEndedSec = reader.uint64();
+            message.lastPassEndedSec = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -4149,7 +4147,7 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
               break;
             }
 
-            message.rateBytesPerSecond = reader.uint64();
+            message.rateBytesPerSecond = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4165,7 +4163,18 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

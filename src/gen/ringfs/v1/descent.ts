@@ -5,8 +5,7 @@
 // source: ringfs/v1/descent.proto
 
 /* eslint-disable */
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /** A point in the history of a cluster. */
 export interface Milestone {
@@ -36,7 +35,7 @@ function createBaseMilestone(): Milestone {
 }
 
 export const Milestone: MessageFns<Milestone> = {
-  encode(message: Milestone, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Milestone, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.timeline !== "") {
       writer.uint32(10).string(message.timeline);
     }
@@ -46,8 +45,8 @@ export const Milestone: MessageFns<Milestone> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Milestone {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Milestone {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -72,7 +71,7 @@ export const Milestone: MessageFns<Milestone> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -93,15 +92,15 @@ function createBaseDescent(): Descent {
 }
 
 export const Descent: MessageFns<Descent> = {
-  encode(message: Descent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Descent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.milestones) {
       Milestone.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Descent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Descent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -139,15 +138,15 @@ function createBaseSetMilestone(): SetMilestone {
 }
 
 export const SetMilestone: MessageFns<SetMilestone> = {
-  encode(message: SetMilestone, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetMilestone, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.timeline !== "") {
       writer.uint32(18).string(message.timeline);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetMilestone {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetMilestone {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -185,15 +184,15 @@ function createBaseDescentRequest(): DescentRequest {
 }
 
 export const DescentRequest: MessageFns<DescentRequest> = {
-  encode(message: DescentRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DescentRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.setMilestone !== false) {
       writer.uint32(8).bool(message.setMilestone);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DescentRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DescentRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -226,7 +225,18 @@ export const DescentRequest: MessageFns<DescentRequest> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/health.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 export const DiskUse = { UNSPECIFIED: 0, METADATA: 1, BLOCKS: 2 } as const;
 
@@ -187,7 +185,7 @@ function createBaseDiskHealth(): DiskHealth {
 }
 
 export const DiskHealth: MessageFns<DiskHealth> = {
-  encode(message: DiskHealth, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DiskHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.use !== 0) {
       writer.uint32(8).int32(message.use);
     }
@@ -212,8 +210,8 @@ export const DiskHealth: MessageFns<DiskHealth> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DiskHealth {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DiskHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -299,7 +297,7 @@ function createBasePeerHealth(): PeerHealth {
 }
 
 export const PeerHealth: MessageFns<PeerHealth> = {
-  encode(message: PeerHealth, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PeerHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -321,8 +319,8 @@ export const PeerHealth: MessageFns<PeerHealth> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PeerHealth {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PeerHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -400,15 +398,15 @@ function createBasePeerReport(): PeerReport {
 }
 
 export const PeerReport: MessageFns<PeerReport> = {
-  encode(message: PeerReport, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PeerReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.peers) {
       PeerHealth.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PeerReport {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PeerReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -446,7 +444,7 @@ function createBaseServerHealth(): ServerHealth {
 }
 
 export const ServerHealth: MessageFns<ServerHealth> = {
-  encode(message: ServerHealth, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ServerHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.disks) {
       DiskHealth.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -471,8 +469,8 @@ export const ServerHealth: MessageFns<ServerHealth> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ServerHealth {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ServerHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -558,7 +556,7 @@ function createBaseHealthVerdict(): HealthVerdict {
 }
 
 export const HealthVerdict: MessageFns<HealthVerdict> = {
-  encode(message: HealthVerdict, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthVerdict, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.slow) {
       writer.uint32(10).string(v!);
     }
@@ -568,8 +566,8 @@ export const HealthVerdict: MessageFns<HealthVerdict> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthVerdict {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthVerdict {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -615,7 +613,7 @@ function createBaseHealthFinding(): HealthFinding {
 }
 
 export const HealthFinding: MessageFns<HealthFinding> = {
-  encode(message: HealthFinding, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthFinding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.server !== "") {
       writer.uint32(10).string(message.server);
     }
@@ -643,8 +641,8 @@ export const HealthFinding: MessageFns<HealthFinding> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthFinding {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthFinding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -693,7 +691,7 @@ export const HealthFinding: MessageFns<HealthFinding> = {
               break;
             }
 
-            message.ageMs = reader.uint64();
+            message.ageMs = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -738,7 +736,7 @@ function createBaseHealthFindings(): HealthFindings {
 }
 
 export const HealthFindings: MessageFns<HealthFindings> = {
-  encode(message: HealthFindings, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthFindings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.findings) {
       HealthFinding.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -748,8 +746,8 @@ export const HealthFindings: MessageFns<HealthFindings> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthFindings {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthFindings {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -795,7 +793,7 @@ function createBaseHealthRequest(): HealthRequest {
 }
 
 export const HealthRequest: MessageFns<HealthRequest> = {
-  encode(message: HealthRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -807,8 +805,8 @@ export const HealthRequest: MessageFns<HealthRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -825,7 +823,7 @@ export const HealthRequest: MessageFns<HealthRequest> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -854,7 +852,7 @@ function createBaseHealthReply(): HealthReply {
 }
 
 export const HealthReply: MessageFns<HealthReply> = {
-  encode(message: HealthReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -866,8 +864,8 @@ export const HealthReply: MessageFns<HealthReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -884,7 +882,7 @@ export const HealthReply: MessageFns<HealthReply> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -909,11 +907,11 @@ export const HealthReply: MessageFns<HealthReply> = {
 };
 
 function createBaseHealthCheck(): HealthCheck {
-  return { padding: EMPTY_BYTES, replyPaddingBytes: 0, detail: 0 };
+  return { padding: new Uint8Array(0), replyPaddingBytes: 0, detail: 0 };
 }
 
 export const HealthCheck: MessageFns<HealthCheck> = {
-  encode(message: HealthCheck, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthCheck, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.padding.length !== 0) {
       writer.uint32(10).bytes(message.padding);
     }
@@ -926,8 +924,8 @@ export const HealthCheck: MessageFns<HealthCheck> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthCheck {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthCheck {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -977,11 +975,11 @@ export const HealthCheck: MessageFns<HealthCheck> = {
 };
 
 function createBaseHealthCheckReply(): HealthCheckReply {
-  return { server: "", clusterId: "", padding: EMPTY_BYTES, health: undefined, leader: undefined };
+  return { server: "", clusterId: "", padding: new Uint8Array(0), health: undefined, leader: undefined };
 }
 
 export const HealthCheckReply: MessageFns<HealthCheckReply> = {
-  encode(message: HealthCheckReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthCheckReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.server !== "") {
       writer.uint32(10).string(message.server);
     }
@@ -1000,8 +998,8 @@ export const HealthCheckReply: MessageFns<HealthCheckReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthCheckReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthCheckReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1071,7 +1069,7 @@ function createBaseLeaderHealth(): LeaderHealth {
 }
 
 export const LeaderHealth: MessageFns<LeaderHealth> = {
-  encode(message: LeaderHealth, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LeaderHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.findings) {
       HealthFinding.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1084,8 +1082,8 @@ export const LeaderHealth: MessageFns<LeaderHealth> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LeaderHealth {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaderHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1139,7 +1137,7 @@ function createBaseHealthTarget(): HealthTarget {
 }
 
 export const HealthTarget: MessageFns<HealthTarget> = {
-  encode(message: HealthTarget, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HealthTarget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -1149,8 +1147,8 @@ export const HealthTarget: MessageFns<HealthTarget> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HealthTarget {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthTarget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1191,7 +1189,18 @@ export const HealthTarget: MessageFns<HealthTarget> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

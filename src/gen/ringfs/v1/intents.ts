@@ -5,9 +5,7 @@
 // source: ringfs/v1/intents.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { MetaReply } from "./meta.ts";
 import {
   ClientRights,
@@ -356,7 +354,7 @@ function createBaseClientIntent(): ClientIntent {
 }
 
 export const ClientIntent: MessageFns<ClientIntent> = {
-  encode(message: ClientIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -381,8 +379,8 @@ export const ClientIntent: MessageFns<ClientIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -468,7 +466,7 @@ function createBaseMountedStep(): MountedStep {
 }
 
 export const MountedStep: MessageFns<MountedStep> = {
-  encode(message: MountedStep, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MountedStep, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -478,8 +476,8 @@ export const MountedStep: MessageFns<MountedStep> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MountedStep {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MountedStep {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -504,7 +502,7 @@ export const MountedStep: MessageFns<MountedStep> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -521,11 +519,11 @@ export const MountedStep: MessageFns<MountedStep> = {
 };
 
 function createBaseSessionIntent(): SessionIntent {
-  return { clusterId: "", session: 0, nonce: EMPTY_BYTES, cluster: undefined, servers: [] };
+  return { clusterId: "", session: 0, nonce: new Uint8Array(0), cluster: undefined, servers: [] };
 }
 
 export const SessionIntent: MessageFns<SessionIntent> = {
-  encode(message: SessionIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -544,8 +542,8 @@ export const SessionIntent: MessageFns<SessionIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -570,7 +568,7 @@ export const SessionIntent: MessageFns<SessionIntent> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -615,7 +613,7 @@ function createBaseWindowIntent(): WindowIntent {
 }
 
 export const WindowIntent: MessageFns<WindowIntent> = {
-  encode(message: WindowIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: WindowIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -634,8 +632,8 @@ export const WindowIntent: MessageFns<WindowIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WindowIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WindowIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -652,7 +650,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -660,7 +658,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.nextSequence = reader.uint64();
+            message.nextSequence = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -668,7 +666,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.lastBatch = reader.uint64();
+            message.lastBatch = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -676,7 +674,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.seenIndex = reader.uint64();
+            message.seenIndex = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -684,7 +682,7 @@ export const WindowIntent: MessageFns<WindowIntent> = {
               break;
             }
 
-            message.lastIno = reader.uint64();
+            message.lastIno = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -705,7 +703,7 @@ function createBaseSliceWrites(): SliceWrites {
 }
 
 export const SliceWrites: MessageFns<SliceWrites> = {
-  encode(message: SliceWrites, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SliceWrites, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.records.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.records) {
@@ -719,8 +717,8 @@ export const SliceWrites: MessageFns<SliceWrites> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SliceWrites {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SliceWrites {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -734,7 +732,7 @@ export const SliceWrites: MessageFns<SliceWrites> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.records.push(reader.uint64());
+              message.records.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -742,7 +740,7 @@ export const SliceWrites: MessageFns<SliceWrites> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.records.push(reader.uint64());
+                message.records.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -776,7 +774,7 @@ function createBaseCommitIntent(): CommitIntent {
 }
 
 export const CommitIntent: MessageFns<CommitIntent> = {
-  encode(message: CommitIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CommitIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sequence !== 0) {
       writer.uint32(8).uint64(message.sequence);
     }
@@ -798,8 +796,8 @@ export const CommitIntent: MessageFns<CommitIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CommitIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -816,7 +814,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.sequence = reader.uint64();
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -824,7 +822,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.call = reader.uint64();
+            message.call = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -848,7 +846,7 @@ export const CommitIntent: MessageFns<CommitIntent> = {
               break;
             }
 
-            message.sizeBefore = reader.uint64();
+            message.sizeBefore = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -877,7 +875,7 @@ function createBaseChangeIntent(): ChangeIntent {
 }
 
 export const ChangeIntent: MessageFns<ChangeIntent> = {
-  encode(message: ChangeIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.batch !== 0) {
       writer.uint32(8).uint64(message.batch);
     }
@@ -896,8 +894,8 @@ export const ChangeIntent: MessageFns<ChangeIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -914,7 +912,7 @@ export const ChangeIntent: MessageFns<ChangeIntent> = {
               break;
             }
 
-            message.batch = reader.uint64();
+            message.batch = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -967,7 +965,7 @@ function createBaseBatchIntent(): BatchIntent {
 }
 
 export const BatchIntent: MessageFns<BatchIntent> = {
-  encode(message: BatchIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BatchIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.batch !== 0) {
       writer.uint32(8).uint64(message.batch);
     }
@@ -985,8 +983,8 @@ export const BatchIntent: MessageFns<BatchIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BatchIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BatchIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1003,7 +1001,7 @@ export const BatchIntent: MessageFns<BatchIntent> = {
               break;
             }
 
-            message.batch = reader.uint64();
+            message.batch = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1048,7 +1046,7 @@ function createBaseNumberedBatch(): NumberedBatch {
 }
 
 export const NumberedBatch: MessageFns<NumberedBatch> = {
-  encode(message: NumberedBatch, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NumberedBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sequence !== 0) {
       writer.uint32(8).uint64(message.sequence);
     }
@@ -1058,8 +1056,8 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NumberedBatch {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NumberedBatch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1076,7 +1074,7 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
               break;
             }
 
-            message.sequence = reader.uint64();
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1084,7 +1082,7 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
               break;
             }
 
-            message.after = reader.uint64();
+            message.after = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1105,7 +1103,7 @@ function createBaseStrandedIntent(): StrandedIntent {
 }
 
 export const StrandedIntent: MessageFns<StrandedIntent> = {
-  encode(message: StrandedIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StrandedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.isOldEpoch !== false) {
       writer.uint32(8).bool(message.isOldEpoch);
     }
@@ -1129,8 +1127,8 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StrandedIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StrandedIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1160,7 +1158,7 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
           }
           case 3: {
             if (tag === 24) {
-              message.refusing.push(reader.uint64());
+              message.refusing.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1168,7 +1166,7 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
             if (tag === 26) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.refusing.push(reader.uint64());
+                message.refusing.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1212,7 +1210,7 @@ function createBaseReplayIntent(): ReplayIntent {
 }
 
 export const ReplayIntent: MessageFns<ReplayIntent> = {
-  encode(message: ReplayIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReplayIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.request !== "") {
       writer.uint32(10).string(message.request);
     }
@@ -1239,8 +1237,8 @@ export const ReplayIntent: MessageFns<ReplayIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReplayIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplayIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1326,7 +1324,7 @@ function createBaseReplayStart(): ReplayStart {
 }
 
 export const ReplayStart: MessageFns<ReplayStart> = {
-  encode(message: ReplayStart, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReplayStart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.places) {
       UnsentName.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1336,8 +1334,8 @@ export const ReplayStart: MessageFns<ReplayStart> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReplayStart {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplayStart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1383,7 +1381,7 @@ function createBaseSwapIntent(): SwapIntent {
 }
 
 export const SwapIntent: MessageFns<SwapIntent> = {
-  encode(message: SwapIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SwapIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.a !== 0) {
       writer.uint32(8).uint64(message.a);
     }
@@ -1393,8 +1391,8 @@ export const SwapIntent: MessageFns<SwapIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SwapIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SwapIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1411,7 +1409,7 @@ export const SwapIntent: MessageFns<SwapIntent> = {
               break;
             }
 
-            message.a = reader.uint64();
+            message.a = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1419,7 +1417,7 @@ export const SwapIntent: MessageFns<SwapIntent> = {
               break;
             }
 
-            message.b = reader.uint64();
+            message.b = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1440,7 +1438,7 @@ function createBaseDelegatedLocksIntent(): DelegatedLocksIntent {
 }
 
 export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
-  encode(message: DelegatedLocksIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DelegatedLocksIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1459,8 +1457,8 @@ export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DelegatedLocksIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DelegatedLocksIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1477,7 +1475,7 @@ export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1530,7 +1528,7 @@ function createBaseResultIntent(): ResultIntent {
 }
 
 export const ResultIntent: MessageFns<ResultIntent> = {
-  encode(message: ResultIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ResultIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.call !== 0) {
       writer.uint32(8).uint64(message.call);
     }
@@ -1546,8 +1544,8 @@ export const ResultIntent: MessageFns<ResultIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ResultIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ResultIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1564,7 +1562,7 @@ export const ResultIntent: MessageFns<ResultIntent> = {
               break;
             }
 
-            message.call = reader.uint64();
+            message.call = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1605,11 +1603,11 @@ export const ResultIntent: MessageFns<ResultIntent> = {
 };
 
 function createBaseCarriedIntent(): CarriedIntent {
-  return { kind: 0, message: EMPTY_BYTES };
+  return { kind: 0, message: new Uint8Array(0) };
 }
 
 export const CarriedIntent: MessageFns<CarriedIntent> = {
-  encode(message: CarriedIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CarriedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).uint32(message.kind);
     }
@@ -1619,8 +1617,8 @@ export const CarriedIntent: MessageFns<CarriedIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CarriedIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CarriedIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1666,7 +1664,7 @@ function createBaseInodeIntent(): InodeIntent {
 }
 
 export const InodeIntent: MessageFns<InodeIntent> = {
-  encode(message: InodeIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InodeIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1682,8 +1680,8 @@ export const InodeIntent: MessageFns<InodeIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InodeIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InodeIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1700,7 +1698,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1708,7 +1706,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.lastDirectory = reader.uint64();
+            message.lastDirectory = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1724,7 +1722,7 @@ export const InodeIntent: MessageFns<InodeIntent> = {
               break;
             }
 
-            message.copy = reader.uint64();
+            message.copy = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1745,7 +1743,7 @@ function createBaseOverdraftIntent(): OverdraftIntent {
 }
 
 export const OverdraftIntent: MessageFns<OverdraftIntent> = {
-  encode(message: OverdraftIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OverdraftIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -1755,8 +1753,8 @@ export const OverdraftIntent: MessageFns<OverdraftIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OverdraftIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OverdraftIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1781,7 +1779,7 @@ export const OverdraftIntent: MessageFns<OverdraftIntent> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1813,7 +1811,7 @@ function createBaseHandleIntent(): HandleIntent {
 }
 
 export const HandleIntent: MessageFns<HandleIntent> = {
-  encode(message: HandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -1847,8 +1845,8 @@ export const HandleIntent: MessageFns<HandleIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HandleIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HandleIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1865,7 +1863,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.handle = reader.uint64();
+            message.handle = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1873,7 +1871,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1905,7 +1903,7 @@ export const HandleIntent: MessageFns<HandleIntent> = {
               break;
             }
 
-            message.call = reader.uint64();
+            message.call = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -1967,7 +1965,7 @@ function createBaseWriteIntent(): WriteIntent {
 }
 
 export const WriteIntent: MessageFns<WriteIntent> = {
-  encode(message: WriteIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: WriteIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1995,8 +1993,8 @@ export const WriteIntent: MessageFns<WriteIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WriteIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WriteIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2013,7 +2011,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2021,7 +2019,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.order = reader.uint64();
+            message.order = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2029,7 +2027,7 @@ export const WriteIntent: MessageFns<WriteIntent> = {
               break;
             }
 
-            message.offset = reader.uint64();
+            message.offset = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2090,7 +2088,7 @@ function createBaseRecordedTenure(): RecordedTenure {
 }
 
 export const RecordedTenure: MessageFns<RecordedTenure> = {
-  encode(message: RecordedTenure, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RecordedTenure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2110,8 +2108,8 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RecordedTenure {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordedTenure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2128,7 +2126,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2136,7 +2134,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
               break;
             }
 
-            message.directory = reader.uint64();
+            message.directory = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2149,7 +2147,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
           }
           case 4: {
             if (tag === 32) {
-              message.handles.push(reader.uint64());
+              message.handles.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2157,7 +2155,7 @@ export const RecordedTenure: MessageFns<RecordedTenure> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.handles.push(reader.uint64());
+                message.handles.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -2183,7 +2181,7 @@ function createBaseLossesIntent(): LossesIntent {
 }
 
 export const LossesIntent: MessageFns<LossesIntent> = {
-  encode(message: LossesIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LossesIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -2203,8 +2201,8 @@ export const LossesIntent: MessageFns<LossesIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LossesIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LossesIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2218,7 +2216,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2226,7 +2224,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -2239,7 +2237,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.changes = reader.uint64();
+            message.changes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2247,7 +2245,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2255,7 +2253,7 @@ export const LossesIntent: MessageFns<LossesIntent> = {
               break;
             }
 
-            message.reported = reader.uint64();
+            message.reported = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2276,7 +2274,7 @@ function createBaseLockOwnerIntent(): LockOwnerIntent {
 }
 
 export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
-  encode(message: LockOwnerIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockOwnerIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2312,8 +2310,8 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockOwnerIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockOwnerIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2330,7 +2328,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2338,7 +2336,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.owner = reader.uint64();
+            message.owner = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2362,12 +2360,12 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
               break;
             }
 
-            message.directory = reader.uint64();
+            message.directory = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
             if (tag === 48) {
-              message.handles.push(reader.uint64());
+              message.handles.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2375,7 +2373,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
             if (tag === 50) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.handles.push(reader.uint64());
+                message.handles.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -2393,7 +2391,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
           }
           case 8: {
             if (tag === 64) {
-              message.tickets.push(reader.uint64());
+              message.tickets.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -2401,7 +2399,7 @@ export const LockOwnerIntent: MessageFns<LockOwnerIntent> = {
             if (tag === 66) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.tickets.push(reader.uint64());
+                message.tickets.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -2427,15 +2425,15 @@ function createBaseLostTenuresIntent(): LostTenuresIntent {
 }
 
 export const LostTenuresIntent: MessageFns<LostTenuresIntent> = {
-  encode(message: LostTenuresIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LostTenuresIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.tenures) {
       RecordedTenure.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LostTenuresIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LostTenuresIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2468,7 +2466,18 @@ export const LostTenuresIntent: MessageFns<LostTenuresIntent> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/journal.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NamesIn, Time } from "./namespace.ts";
 
 export const EventKind = {
@@ -188,7 +186,7 @@ function createBaseJournalRow(): JournalRow {
 }
 
 export const JournalRow: MessageFns<JournalRow> = {
-  encode(message: JournalRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: JournalRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -204,8 +202,8 @@ export const JournalRow: MessageFns<JournalRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): JournalRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): JournalRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -222,7 +220,7 @@ export const JournalRow: MessageFns<JournalRow> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -268,9 +266,9 @@ function createBaseJournalEvent(): JournalEvent {
     ino: 0,
     type: 0,
     parent: 0,
-    name: EMPTY_BYTES,
+    name: new Uint8Array(0),
     fromParent: 0,
-    fromName: EMPTY_BYTES,
+    fromName: new Uint8Array(0),
     replaced: 0,
     replacedType: 0,
     directories: [],
@@ -279,7 +277,7 @@ function createBaseJournalEvent(): JournalEvent {
 }
 
 export const JournalEvent: MessageFns<JournalEvent> = {
-  encode(message: JournalEvent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: JournalEvent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -316,8 +314,8 @@ export const JournalEvent: MessageFns<JournalEvent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): JournalEvent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): JournalEvent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -342,7 +340,7 @@ export const JournalEvent: MessageFns<JournalEvent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -358,7 +356,7 @@ export const JournalEvent: MessageFns<JournalEvent> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -374,7 +372,7 @@ export const JournalEvent: MessageFns<JournalEvent> = {
               break;
             }
 
-            message.fromParent = reader.uint64();
+            message.fromParent = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -390,7 +388,7 @@ export const JournalEvent: MessageFns<JournalEvent> = {
               break;
             }
 
-            message.replaced = reader.uint64();
+            message.replaced = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -435,7 +433,7 @@ function createBaseAuthorRow(): AuthorRow {
 }
 
 export const AuthorRow: MessageFns<AuthorRow> = {
-  encode(message: AuthorRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AuthorRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.client !== "") {
       writer.uint32(10).string(message.client);
     }
@@ -448,8 +446,8 @@ export const AuthorRow: MessageFns<AuthorRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AuthorRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AuthorRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -482,7 +480,7 @@ export const AuthorRow: MessageFns<AuthorRow> = {
               break;
             }
 
-            message.last = reader.uint64();
+            message.last = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -503,7 +501,7 @@ function createBaseAuthor(): Author {
 }
 
 export const Author: MessageFns<Author> = {
-  encode(message: Author, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Author, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -522,8 +520,8 @@ export const Author: MessageFns<Author> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Author {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Author {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -540,7 +538,7 @@ export const Author: MessageFns<Author> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -593,7 +591,7 @@ function createBaseReadChanges(): ReadChanges {
 }
 
 export const ReadChanges: MessageFns<ReadChanges> = {
-  encode(message: ReadChanges, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadChanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -612,8 +610,8 @@ export const ReadChanges: MessageFns<ReadChanges> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadChanges {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadChanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -630,7 +628,7 @@ export const ReadChanges: MessageFns<ReadChanges> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -683,7 +681,7 @@ function createBaseChangesPage(): ChangesPage {
 }
 
 export const ChangesPage: MessageFns<ChangesPage> = {
-  encode(message: ChangesPage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangesPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.changes) {
       PathChange.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -699,8 +697,8 @@ export const ChangesPage: MessageFns<ChangesPage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangesPage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangesPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -762,7 +760,7 @@ function createBaseChangesRefusal(): ChangesRefusal {
 }
 
 export const ChangesRefusal: MessageFns<ChangesRefusal> = {
-  encode(message: ChangesRefusal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangesRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -772,8 +770,8 @@ export const ChangesRefusal: MessageFns<ChangesRefusal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangesRefusal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangesRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -817,8 +815,8 @@ export const ChangesRefusal: MessageFns<ChangesRefusal> = {
 function createBasePathChange(): PathChange {
   return {
     type: 0,
-    path: EMPTY_BYTES,
-    from: EMPTY_BYTES,
+    path: new Uint8Array(0),
+    from: new Uint8Array(0),
     ino: 0,
     fileType: 0,
     author: undefined,
@@ -831,7 +829,7 @@ function createBasePathChange(): PathChange {
 }
 
 export const PathChange: MessageFns<PathChange> = {
-  encode(message: PathChange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PathChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.type !== 0) {
       writer.uint32(8).int32(message.type);
     }
@@ -868,8 +866,8 @@ export const PathChange: MessageFns<PathChange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PathChange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PathChange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -910,7 +908,7 @@ export const PathChange: MessageFns<PathChange> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -958,7 +956,7 @@ export const PathChange: MessageFns<PathChange> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -966,7 +964,7 @@ export const PathChange: MessageFns<PathChange> = {
               break;
             }
 
-            message.fromParent = reader.uint64();
+            message.fromParent = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -982,7 +980,18 @@ export const PathChange: MessageFns<PathChange> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

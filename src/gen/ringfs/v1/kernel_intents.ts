@@ -5,8 +5,7 @@
 // source: ringfs/v1/kernel_intents.proto
 
 /* eslint-disable */
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Snapshot } from "./namespace.ts";
 
 /** The result of FUSE_INIT. It is recorded only if the kernel has passed the probe. */
@@ -113,7 +112,7 @@ function createBaseConnectionIntent(): ConnectionIntent {
 }
 
 export const ConnectionIntent: MessageFns<ConnectionIntent> = {
-  encode(message: ConnectionIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ConnectionIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kernelMinor !== 0) {
       writer.uint32(8).uint32(message.kernelMinor);
     }
@@ -126,8 +125,8 @@ export const ConnectionIntent: MessageFns<ConnectionIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ConnectionIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -181,7 +180,7 @@ function createBaseInboxIntent(): InboxIntent {
 }
 
 export const InboxIntent: MessageFns<InboxIntent> = {
-  encode(message: InboxIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InboxIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.version !== 0) {
       writer.uint32(8).uint32(message.version);
     }
@@ -198,8 +197,8 @@ export const InboxIntent: MessageFns<InboxIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InboxIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InboxIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -263,12 +262,12 @@ function createBaseRequestIntent(): RequestIntent {
 }
 
 export const RequestIntent: MessageFns<RequestIntent> = {
-  encode(_: RequestIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: RequestIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RequestIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -298,15 +297,15 @@ function createBaseDirectHandleIntent(): DirectHandleIntent {
 }
 
 export const DirectHandleIntent: MessageFns<DirectHandleIntent> = {
-  encode(message: DirectHandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DirectHandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DirectHandleIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DirectHandleIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -323,7 +322,7 @@ export const DirectHandleIntent: MessageFns<DirectHandleIntent> = {
               break;
             }
 
-            message.handle = reader.uint64();
+            message.handle = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -344,7 +343,7 @@ function createBaseAliasIntent(): AliasIntent {
 }
 
 export const AliasIntent: MessageFns<AliasIntent> = {
-  encode(message: AliasIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AliasIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== 0) {
       writer.uint32(8).uint64(message.node);
     }
@@ -360,8 +359,8 @@ export const AliasIntent: MessageFns<AliasIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AliasIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AliasIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -378,7 +377,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.node = reader.uint64();
+            message.node = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -386,7 +385,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -394,7 +393,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.lookups = reader.uint64();
+            message.lookups = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -402,7 +401,7 @@ export const AliasIntent: MessageFns<AliasIntent> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -423,15 +422,15 @@ function createBasePinnedIntent(): PinnedIntent {
 }
 
 export const PinnedIntent: MessageFns<PinnedIntent> = {
-  encode(message: PinnedIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PinnedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PinnedIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PinnedIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -448,7 +447,7 @@ export const PinnedIntent: MessageFns<PinnedIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -469,15 +468,15 @@ function createBaseCookiesIntent(): CookiesIntent {
 }
 
 export const CookiesIntent: MessageFns<CookiesIntent> = {
-  encode(message: CookiesIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CookiesIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.end !== 0) {
       writer.uint32(8).uint64(message.end);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CookiesIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CookiesIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -494,7 +493,7 @@ export const CookiesIntent: MessageFns<CookiesIntent> = {
               break;
             }
 
-            message.end = reader.uint64();
+            message.end = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -515,7 +514,7 @@ function createBaseListingIntent(): ListingIntent {
 }
 
 export const ListingIntent: MessageFns<ListingIntent> = {
-  encode(message: ListingIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListingIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -535,8 +534,8 @@ export const ListingIntent: MessageFns<ListingIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListingIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListingIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -553,7 +552,7 @@ export const ListingIntent: MessageFns<ListingIntent> = {
               break;
             }
 
-            message.handle = reader.uint64();
+            message.handle = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -561,7 +560,7 @@ export const ListingIntent: MessageFns<ListingIntent> = {
               break;
             }
 
-            message.startVersion = reader.uint64();
+            message.startVersion = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -608,7 +607,7 @@ function createBaseExposedIntent(): ExposedIntent {
 }
 
 export const ExposedIntent: MessageFns<ExposedIntent> = {
-  encode(message: ExposedIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ExposedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -618,8 +617,8 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ExposedIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ExposedIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -636,7 +635,7 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -644,7 +643,7 @@ export const ExposedIntent: MessageFns<ExposedIntent> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -674,7 +673,7 @@ function createBasePastPlaceIntent(): PastPlaceIntent {
 }
 
 export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
-  encode(message: PastPlaceIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PastPlaceIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.directory !== 0) {
       writer.uint32(8).uint64(message.directory);
     }
@@ -702,8 +701,8 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PastPlaceIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PastPlaceIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -720,7 +719,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.directory = reader.uint64();
+            message.directory = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -744,7 +743,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.top = reader.uint64();
+            message.top = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -768,7 +767,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.references = reader.uint64();
+            message.references = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -776,7 +775,7 @@ export const PastPlaceIntent: MessageFns<PastPlaceIntent> = {
               break;
             }
 
-            message.usedSec = reader.uint64();
+            message.usedSec = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -797,7 +796,7 @@ function createBaseRealDirectory(): RealDirectory {
 }
 
 export const RealDirectory: MessageFns<RealDirectory> = {
-  encode(message: RealDirectory, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RealDirectory, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -807,8 +806,8 @@ export const RealDirectory: MessageFns<RealDirectory> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RealDirectory {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RealDirectory {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -825,7 +824,7 @@ export const RealDirectory: MessageFns<RealDirectory> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -854,7 +853,7 @@ function createBasePastSlot(): PastSlot {
 }
 
 export const PastSlot: MessageFns<PastSlot> = {
-  encode(message: PastSlot, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PastSlot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.first !== 0) {
       writer.uint32(8).uint64(message.first);
     }
@@ -864,8 +863,8 @@ export const PastSlot: MessageFns<PastSlot> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PastSlot {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PastSlot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -882,7 +881,7 @@ export const PastSlot: MessageFns<PastSlot> = {
               break;
             }
 
-            message.first = reader.uint64();
+            message.first = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -911,7 +910,7 @@ function createBasePastHandleIntent(): PastHandleIntent {
 }
 
 export const PastHandleIntent: MessageFns<PastHandleIntent> = {
-  encode(message: PastHandleIntent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PastHandleIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.handle !== 0) {
       writer.uint32(8).uint64(message.handle);
     }
@@ -930,8 +929,8 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PastHandleIntent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PastHandleIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -948,7 +947,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.handle = reader.uint64();
+            message.handle = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -956,7 +955,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.node = reader.uint64();
+            message.node = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -980,7 +979,7 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
               break;
             }
 
-            message.call = reader.uint64();
+            message.call = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -996,7 +995,18 @@ export const PastHandleIntent: MessageFns<PastHandleIntent> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

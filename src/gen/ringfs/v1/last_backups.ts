@@ -5,8 +5,7 @@
 // source: ringfs/v1/last_backups.proto
 
 /* eslint-disable */
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /** A backup that lacks no file. Also the command that notes it. */
 export interface LastBackup {
@@ -29,7 +28,7 @@ function createBaseLastBackup(): LastBackup {
 }
 
 export const LastBackup: MessageFns<LastBackup> = {
-  encode(message: LastBackup, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LastBackup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.path !== "") {
       writer.uint32(10).string(message.path);
     }
@@ -45,8 +44,8 @@ export const LastBackup: MessageFns<LastBackup> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LastBackup {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LastBackup {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -71,7 +70,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.timeMs = reader.uint64();
+            message.timeMs = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -79,7 +78,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -87,7 +86,7 @@ export const LastBackup: MessageFns<LastBackup> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -108,15 +107,15 @@ function createBaseLastBackups(): LastBackups {
 }
 
 export const LastBackups: MessageFns<LastBackups> = {
-  encode(message: LastBackups, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LastBackups, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.backups) {
       LastBackup.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LastBackups {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LastBackups {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -149,7 +148,18 @@ export const LastBackups: MessageFns<LastBackups> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/meta.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { HealthVerdict, PeerReport, ServerHealth } from "./health.ts";
 import { ChangesPage, ReadChanges } from "./journal.ts";
 import { MirrorReply, MirrorRequest } from "./mirror.ts";
@@ -1221,7 +1219,7 @@ function createBaseMetaRequest(): MetaRequest {
 }
 
 export const MetaRequest: MessageFns<MetaRequest> = {
-  encode(message: MetaRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MetaRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -1365,8 +1363,8 @@ export const MetaRequest: MessageFns<MetaRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MetaRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MetaRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1383,7 +1381,7 @@ export const MetaRequest: MessageFns<MetaRequest> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1764,7 +1762,7 @@ function createBaseMetaReply(): MetaReply {
 }
 
 export const MetaReply: MessageFns<MetaReply> = {
-  encode(message: MetaReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MetaReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -1941,8 +1939,8 @@ export const MetaReply: MessageFns<MetaReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MetaReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MetaReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1959,7 +1957,7 @@ export const MetaReply: MessageFns<MetaReply> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 50: {
@@ -2428,12 +2426,12 @@ function createBaseReadPointRequest(): ReadPointRequest {
 }
 
 export const ReadPointRequest: MessageFns<ReadPointRequest> = {
-  encode(_: ReadPointRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: ReadPointRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadPointRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadPointRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2463,7 +2461,7 @@ function createBaseReadPoint(): ReadPoint {
 }
 
 export const ReadPoint: MessageFns<ReadPoint> = {
-  encode(message: ReadPoint, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadPoint, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -2473,8 +2471,8 @@ export const ReadPoint: MessageFns<ReadPoint> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadPoint {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadPoint {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2491,7 +2489,7 @@ export const ReadPoint: MessageFns<ReadPoint> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2499,7 +2497,7 @@ export const ReadPoint: MessageFns<ReadPoint> = {
               break;
             }
 
-            message.settled = reader.uint64();
+            message.settled = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2518,7 +2516,7 @@ export const ReadPoint: MessageFns<ReadPoint> = {
 function createBaseHello(): Hello {
   return {
     session: 0,
-    nonce: EMPTY_BYTES,
+    nonce: new Uint8Array(0),
     client: "",
     clusterId: "",
     observer: false,
@@ -2537,7 +2535,7 @@ function createBaseHello(): Hello {
 }
 
 export const Hello: MessageFns<Hello> = {
-  encode(message: Hello, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Hello, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -2589,8 +2587,8 @@ export const Hello: MessageFns<Hello> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Hello {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Hello {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2607,7 +2605,7 @@ export const Hello: MessageFns<Hello> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2759,7 +2757,7 @@ function createBaseHelloReply(): HelloReply {
 }
 
 export const HelloReply: MessageFns<HelloReply> = {
-  encode(message: HelloReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HelloReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -2793,8 +2791,8 @@ export const HelloReply: MessageFns<HelloReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HelloReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HelloReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2811,7 +2809,7 @@ export const HelloReply: MessageFns<HelloReply> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2859,7 +2857,7 @@ export const HelloReply: MessageFns<HelloReply> = {
               break;
             }
 
-            message.appliedIndex = reader.uint64();
+            message.appliedIndex = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -2904,7 +2902,7 @@ function createBasePing(): Ping {
 }
 
 export const Ping: MessageFns<Ping> = {
-  encode(message: Ping, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Ping, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.counts !== undefined) {
       ClientCounts.encode(message.counts, writer.uint32(10).fork()).join();
     }
@@ -2917,8 +2915,8 @@ export const Ping: MessageFns<Ping> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Ping {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Ping {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2984,7 +2982,7 @@ function createBaseClientCounts(): ClientCounts {
 }
 
 export const ClientCounts: MessageFns<ClientCounts> = {
-  encode(message: ClientCounts, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.changesLost !== 0) {
       writer.uint32(8).uint64(message.changesLost);
     }
@@ -3021,8 +3019,8 @@ export const ClientCounts: MessageFns<ClientCounts> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientCounts {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3039,7 +3037,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.changesLost = reader.uint64();
+            message.changesLost = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3047,7 +3045,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.bytesLost = reader.uint64();
+            message.bytesLost = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3055,7 +3053,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.blockReads = reader.uint64();
+            message.blockReads = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3063,7 +3061,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.memoryHits = reader.uint64();
+            message.memoryHits = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -3071,7 +3069,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.diskHits = reader.uint64();
+            message.diskHits = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3079,7 +3077,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.conflicts = reader.uint64();
+            message.conflicts = longToNumber(reader.uint64());
             continue;
           }
           case 20: {
@@ -3103,7 +3101,7 @@ export const ClientCounts: MessageFns<ClientCounts> = {
               break;
             }
 
-            message.unsentBytes = reader.uint64();
+            message.unsentBytes = longToNumber(reader.uint64());
             continue;
           }
           case 23: {
@@ -3140,7 +3138,7 @@ function createBaseWork(): Work {
 }
 
 export const Work: MessageFns<Work> = {
-  encode(message: Work, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Work, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.operations !== 0) {
       writer.uint32(8).uint64(message.operations);
     }
@@ -3153,8 +3151,8 @@ export const Work: MessageFns<Work> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Work {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Work {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3171,7 +3169,7 @@ export const Work: MessageFns<Work> = {
               break;
             }
 
-            message.operations = reader.uint64();
+            message.operations = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3179,7 +3177,7 @@ export const Work: MessageFns<Work> = {
               break;
             }
 
-            message.readBytes = reader.uint64();
+            message.readBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3187,7 +3185,7 @@ export const Work: MessageFns<Work> = {
               break;
             }
 
-            message.writtenBytes = reader.uint64();
+            message.writtenBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3208,7 +3206,7 @@ function createBaseClientLoad(): ClientLoad {
 }
 
 export const ClientLoad: MessageFns<ClientLoad> = {
-  encode(message: ClientLoad, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientLoad, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.total !== undefined) {
       Work.encode(message.total, writer.uint32(10).fork()).join();
     }
@@ -3224,8 +3222,8 @@ export const ClientLoad: MessageFns<ClientLoad> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientLoad {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientLoad {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3287,7 +3285,7 @@ function createBaseBusiestUser(): BusiestUser {
 }
 
 export const BusiestUser: MessageFns<BusiestUser> = {
-  encode(message: BusiestUser, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BusiestUser, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -3307,8 +3305,8 @@ export const BusiestUser: MessageFns<BusiestUser> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BusiestUser {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BusiestUser {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3346,7 +3344,7 @@ export const BusiestUser: MessageFns<BusiestUser> = {
           }
           case 4: {
             if (tag === 32) {
-              message.places.push(reader.uint64());
+              message.places.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -3354,7 +3352,7 @@ export const BusiestUser: MessageFns<BusiestUser> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.places.push(reader.uint64());
+                message.places.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -3392,7 +3390,7 @@ function createBasePingReply(): PingReply {
 }
 
 export const PingReply: MessageFns<PingReply> = {
-  encode(message: PingReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PingReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -3429,8 +3427,8 @@ export const PingReply: MessageFns<PingReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PingReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PingReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3463,7 +3461,7 @@ export const PingReply: MessageFns<PingReply> = {
               break;
             }
 
-            message.appliedIndex = reader.uint64();
+            message.appliedIndex = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3479,7 +3477,7 @@ export const PingReply: MessageFns<PingReply> = {
               break;
             }
 
-            message.blockCredit = reader.uint64();
+            message.blockCredit = longToNumber(reader.uint64());
             continue;
           }
           case 80: {
@@ -3548,15 +3546,15 @@ function createBaseMemberAddresses(): MemberAddresses {
 }
 
 export const MemberAddresses: MessageFns<MemberAddresses> = {
-  encode(message: MemberAddresses, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MemberAddresses, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.addresses) {
       writer.uint32(10).string(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MemberAddresses {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MemberAddresses {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3594,12 +3592,12 @@ function createBaseGoodbye(): Goodbye {
 }
 
 export const Goodbye: MessageFns<Goodbye> = {
-  encode(_: Goodbye, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: Goodbye, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Goodbye {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Goodbye {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3629,12 +3627,12 @@ function createBaseGoodbyeReply(): GoodbyeReply {
 }
 
 export const GoodbyeReply: MessageFns<GoodbyeReply> = {
-  encode(_: GoodbyeReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: GoodbyeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GoodbyeReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GoodbyeReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3660,11 +3658,11 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: EMPTY_BYTES, answered: undefined, credited: undefined, locksAhead: undefined };
+  return { command: new Uint8Array(0), answered: undefined, credited: undefined, locksAhead: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
-  encode(message: CommitRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CommitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.command.length !== 0) {
       writer.uint32(10).bytes(message.command);
     }
@@ -3680,8 +3678,8 @@ export const CommitRequest: MessageFns<CommitRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CommitRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3739,11 +3737,11 @@ export const CommitRequest: MessageFns<CommitRequest> = {
 };
 
 function createBaseLookupRequest(): LookupRequest {
-  return { parent: 0, name: EMPTY_BYTES, entriesSince: undefined };
+  return { parent: 0, name: new Uint8Array(0), entriesSince: undefined };
 }
 
 export const LookupRequest: MessageFns<LookupRequest> = {
-  encode(message: LookupRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LookupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -3756,8 +3754,8 @@ export const LookupRequest: MessageFns<LookupRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LookupRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LookupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3774,7 +3772,7 @@ export const LookupRequest: MessageFns<LookupRequest> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3790,7 +3788,7 @@ export const LookupRequest: MessageFns<LookupRequest> = {
               break;
             }
 
-            message.entriesSince = reader.uint64();
+            message.entriesSince = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3811,15 +3809,15 @@ function createBaseEntryChanges(): EntryChanges {
 }
 
 export const EntryChanges: MessageFns<EntryChanges> = {
-  encode(message: EntryChanges, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: EntryChanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.edits) {
       EntryEdit.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): EntryChanges {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryChanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3857,7 +3855,7 @@ function createBaseLookupReply(): LookupReply {
 }
 
 export const LookupReply: MessageFns<LookupReply> = {
-  encode(message: LookupReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LookupReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.found !== false) {
       writer.uint32(8).bool(message.found);
     }
@@ -3876,8 +3874,8 @@ export const LookupReply: MessageFns<LookupReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LookupReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LookupReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3947,7 +3945,7 @@ function createBaseGetAttrRequest(): GetAttrRequest {
 }
 
 export const GetAttrRequest: MessageFns<GetAttrRequest> = {
-  encode(message: GetAttrRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetAttrRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3960,8 +3958,8 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetAttrRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetAttrRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3978,7 +3976,7 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 30: {
@@ -3986,7 +3984,7 @@ export const GetAttrRequest: MessageFns<GetAttrRequest> = {
               break;
             }
 
-            message.entriesSince = reader.uint64();
+            message.entriesSince = longToNumber(reader.uint64());
             continue;
           }
           case 31: {
@@ -4015,7 +4013,7 @@ function createBaseGetAttrReply(): GetAttrReply {
 }
 
 export const GetAttrReply: MessageFns<GetAttrReply> = {
-  encode(message: GetAttrReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetAttrReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.attr !== undefined) {
       Attr.encode(message.attr, writer.uint32(10).fork()).join();
     }
@@ -4031,8 +4029,8 @@ export const GetAttrReply: MessageFns<GetAttrReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetAttrReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetAttrReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4094,7 +4092,7 @@ function createBaseNextInodes(): NextInodes {
 }
 
 export const NextInodes: MessageFns<NextInodes> = {
-  encode(message: NextInodes, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NextInodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -4105,8 +4103,8 @@ export const NextInodes: MessageFns<NextInodes> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NextInodes {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NextInodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4120,7 +4118,7 @@ export const NextInodes: MessageFns<NextInodes> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -4128,7 +4126,7 @@ export const NextInodes: MessageFns<NextInodes> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -4154,15 +4152,15 @@ function createBaseNextAttrs(): NextAttrs {
 }
 
 export const NextAttrs: MessageFns<NextAttrs> = {
-  encode(message: NextAttrs, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NextAttrs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.attrs) {
       Attr.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NextAttrs {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NextAttrs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4196,11 +4194,11 @@ export const NextAttrs: MessageFns<NextAttrs> = {
 };
 
 function createBaseReadDirRequest(): ReadDirRequest {
-  return { ino: 0, after: EMPTY_BYTES, limit: 0, withAttrs: false, sparesFiles: undefined };
+  return { ino: 0, after: new Uint8Array(0), limit: 0, withAttrs: false, sparesFiles: undefined };
 }
 
 export const ReadDirRequest: MessageFns<ReadDirRequest> = {
-  encode(message: ReadDirRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadDirRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4219,8 +4217,8 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadDirRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDirRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4237,7 +4235,7 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4286,11 +4284,11 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
 };
 
 function createBaseDirEntry(): DirEntry {
-  return { name: EMPTY_BYTES, ino: 0, type: 0, attr: undefined, since: undefined };
+  return { name: new Uint8Array(0), ino: 0, type: 0, attr: undefined, since: undefined };
 }
 
 export const DirEntry: MessageFns<DirEntry> = {
-  encode(message: DirEntry, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DirEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name.length !== 0) {
       writer.uint32(10).bytes(message.name);
     }
@@ -4309,8 +4307,8 @@ export const DirEntry: MessageFns<DirEntry> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DirEntry {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DirEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4335,7 +4333,7 @@ export const DirEntry: MessageFns<DirEntry> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4359,7 +4357,7 @@ export const DirEntry: MessageFns<DirEntry> = {
               break;
             }
 
-            message.since = reader.uint64();
+            message.since = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4380,7 +4378,7 @@ function createBaseReadDirReply(): ReadDirReply {
 }
 
 export const ReadDirReply: MessageFns<ReadDirReply> = {
-  encode(message: ReadDirReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadDirReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       DirEntry.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -4396,8 +4394,8 @@ export const ReadDirReply: MessageFns<ReadDirReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadDirReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDirReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4467,7 +4465,7 @@ function createBaseGetChunksRequest(): GetChunksRequest {
 }
 
 export const GetChunksRequest: MessageFns<GetChunksRequest> = {
-  encode(message: GetChunksRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetChunksRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4496,8 +4494,8 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetChunksRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetChunksRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4514,7 +4512,7 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4543,7 +4541,7 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
           }
           case 5: {
             if (tag === 40) {
-              message.nextFiles.push(reader.uint64());
+              message.nextFiles.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -4551,7 +4549,7 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
             if (tag === 42) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.nextFiles.push(reader.uint64());
+                message.nextFiles.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -4572,7 +4570,7 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
               break;
             }
 
-            message.knownRow = reader.uint64();
+            message.knownRow = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4601,7 +4599,7 @@ function createBaseGetChunksReply(): GetChunksReply {
 }
 
 export const GetChunksReply: MessageFns<GetChunksReply> = {
-  encode(message: GetChunksReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetChunksReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.chunks) {
       Chunk.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -4626,8 +4624,8 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetChunksReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetChunksReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4684,7 +4682,7 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
               break;
             }
 
-            message.rowId = reader.uint64();
+            message.rowId = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -4713,7 +4711,7 @@ function createBaseRowChanges(): RowChanges {
 }
 
 export const RowChanges: MessageFns<RowChanges> = {
-  encode(message: RowChanges, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RowChanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.dropped.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.dropped) {
@@ -4724,8 +4722,8 @@ export const RowChanges: MessageFns<RowChanges> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RowChanges {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RowChanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4773,7 +4771,7 @@ function createBaseReferenceCounts(): ReferenceCounts {
 }
 
 export const ReferenceCounts: MessageFns<ReferenceCounts> = {
-  encode(message: ReferenceCounts, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReferenceCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.counts.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.counts) {
@@ -4784,8 +4782,8 @@ export const ReferenceCounts: MessageFns<ReferenceCounts> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReferenceCounts {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReferenceCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4799,7 +4797,7 @@ export const ReferenceCounts: MessageFns<ReferenceCounts> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.counts.push(reader.uint64());
+              message.counts.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -4807,7 +4805,7 @@ export const ReferenceCounts: MessageFns<ReferenceCounts> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.counts.push(reader.uint64());
+                message.counts.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -4833,7 +4831,7 @@ function createBaseFileStart(): FileStart {
 }
 
 export const FileStart: MessageFns<FileStart> = {
-  encode(message: FileStart, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FileStart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.attr !== undefined) {
       Attr.encode(message.attr, writer.uint32(10).fork()).join();
     }
@@ -4843,8 +4841,8 @@ export const FileStart: MessageFns<FileStart> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FileStart {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FileStart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4886,11 +4884,11 @@ export const FileStart: MessageFns<FileStart> = {
 };
 
 function createBaseGetXattrRequest(): GetXattrRequest {
-  return { ino: 0, name: EMPTY_BYTES };
+  return { ino: 0, name: new Uint8Array(0) };
 }
 
 export const GetXattrRequest: MessageFns<GetXattrRequest> = {
-  encode(message: GetXattrRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetXattrRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4900,8 +4898,8 @@ export const GetXattrRequest: MessageFns<GetXattrRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetXattrRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetXattrRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4918,7 +4916,7 @@ export const GetXattrRequest: MessageFns<GetXattrRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4943,19 +4941,19 @@ export const GetXattrRequest: MessageFns<GetXattrRequest> = {
 };
 
 function createBaseGetXattrReply(): GetXattrReply {
-  return { value: EMPTY_BYTES };
+  return { value: new Uint8Array(0) };
 }
 
 export const GetXattrReply: MessageFns<GetXattrReply> = {
-  encode(message: GetXattrReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetXattrReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.value.length !== 0) {
       writer.uint32(10).bytes(message.value);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetXattrReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetXattrReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4989,11 +4987,11 @@ export const GetXattrReply: MessageFns<GetXattrReply> = {
 };
 
 function createBaseGetXattrsRequest(): GetXattrsRequest {
-  return { inos: [], name: EMPTY_BYTES };
+  return { inos: [], name: new Uint8Array(0) };
 }
 
 export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
-  encode(message: GetXattrsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetXattrsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -5007,8 +5005,8 @@ export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetXattrsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetXattrsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5022,7 +5020,7 @@ export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -5030,7 +5028,7 @@ export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -5064,15 +5062,15 @@ function createBaseGetXattrsReply(): GetXattrsReply {
 }
 
 export const GetXattrsReply: MessageFns<GetXattrsReply> = {
-  encode(message: GetXattrsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetXattrsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.values) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetXattrsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetXattrsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5110,15 +5108,15 @@ function createBaseListXattrRequest(): ListXattrRequest {
 }
 
 export const ListXattrRequest: MessageFns<ListXattrRequest> = {
-  encode(message: ListXattrRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListXattrRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListXattrRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListXattrRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5135,7 +5133,7 @@ export const ListXattrRequest: MessageFns<ListXattrRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5156,7 +5154,7 @@ function createBaseListXattrReply(): ListXattrReply {
 }
 
 export const ListXattrReply: MessageFns<ListXattrReply> = {
-  encode(message: ListXattrReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListXattrReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -5172,8 +5170,8 @@ export const ListXattrReply: MessageFns<ListXattrReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListXattrReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListXattrReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5235,7 +5233,7 @@ function createBaseWantDelegation(): WantDelegation {
 }
 
 export const WantDelegation: MessageFns<WantDelegation> = {
-  encode(message: WantDelegation, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: WantDelegation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -5252,8 +5250,8 @@ export const WantDelegation: MessageFns<WantDelegation> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WantDelegation {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WantDelegation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5270,7 +5268,7 @@ export const WantDelegation: MessageFns<WantDelegation> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5283,7 +5281,7 @@ export const WantDelegation: MessageFns<WantDelegation> = {
           }
           case 3: {
             if (tag === 24) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -5291,7 +5289,7 @@ export const WantDelegation: MessageFns<WantDelegation> = {
             if (tag === 26) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -5317,12 +5315,12 @@ function createBaseWantDelegationReply(): WantDelegationReply {
 }
 
 export const WantDelegationReply: MessageFns<WantDelegationReply> = {
-  encode(_: WantDelegationReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: WantDelegationReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WantDelegationReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WantDelegationReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5352,12 +5350,12 @@ function createBaseNoteReadsReply(): NoteReadsReply {
 }
 
 export const NoteReadsReply: MessageFns<NoteReadsReply> = {
-  encode(_: NoteReadsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: NoteReadsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NoteReadsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteReadsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5387,15 +5385,15 @@ function createBaseStatFsRequest(): StatFsRequest {
 }
 
 export const StatFsRequest: MessageFns<StatFsRequest> = {
-  encode(message: StatFsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StatFsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.place !== undefined) {
       QuotaPlace.encode(message.place, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StatFsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StatFsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5440,7 +5438,7 @@ function createBaseStatFsReply(): StatFsReply {
 }
 
 export const StatFsReply: MessageFns<StatFsReply> = {
-  encode(message: StatFsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StatFsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inodes !== 0) {
       writer.uint32(8).uint64(message.inodes);
     }
@@ -5462,8 +5460,8 @@ export const StatFsReply: MessageFns<StatFsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StatFsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StatFsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5480,7 +5478,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.inodes = reader.uint64();
+            message.inodes = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5488,7 +5486,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.logicalBytes = reader.uint64();
+            message.logicalBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -5496,7 +5494,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.capacityBytes = reader.uint64();
+            message.capacityBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -5504,7 +5502,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.availableBytes = reader.uint64();
+            message.availableBytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -5512,7 +5510,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.possibleBytes = reader.uint64();
+            message.possibleBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -5520,7 +5518,7 @@ export const StatFsReply: MessageFns<StatFsReply> = {
               break;
             }
 
-            message.inodesFree = reader.uint64();
+            message.inodesFree = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5541,7 +5539,7 @@ function createBaseTopologyRequest(): TopologyRequest {
 }
 
 export const TopologyRequest: MessageFns<TopologyRequest> = {
-  encode(message: TopologyRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TopologyRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.registry !== undefined) {
       RegistryVersion.encode(message.registry, writer.uint32(10).fork()).join();
     }
@@ -5551,8 +5549,8 @@ export const TopologyRequest: MessageFns<TopologyRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TopologyRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TopologyRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5598,7 +5596,7 @@ function createBaseRegistryVersion(): RegistryVersion {
 }
 
 export const RegistryVersion: MessageFns<RegistryVersion> = {
-  encode(message: RegistryVersion, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RegistryVersion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.leader !== 0) {
       writer.uint32(8).uint64(message.leader);
     }
@@ -5608,8 +5606,8 @@ export const RegistryVersion: MessageFns<RegistryVersion> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RegistryVersion {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryVersion {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5626,7 +5624,7 @@ export const RegistryVersion: MessageFns<RegistryVersion> = {
               break;
             }
 
-            message.leader = reader.uint64();
+            message.leader = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5634,7 +5632,7 @@ export const RegistryVersion: MessageFns<RegistryVersion> = {
               break;
             }
 
-            message.number = reader.uint64();
+            message.number = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5655,7 +5653,7 @@ function createBaseRegistryUpdate(): RegistryUpdate {
 }
 
 export const RegistryUpdate: MessageFns<RegistryUpdate> = {
-  encode(message: RegistryUpdate, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RegistryUpdate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.version !== undefined) {
       RegistryVersion.encode(message.version, writer.uint32(10).fork()).join();
     }
@@ -5665,8 +5663,8 @@ export const RegistryUpdate: MessageFns<RegistryUpdate> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RegistryUpdate {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistryUpdate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5723,7 +5721,7 @@ function createBaseTopology(): Topology {
 }
 
 export const Topology: MessageFns<Topology> = {
-  encode(message: Topology, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Topology, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -5757,8 +5755,8 @@ export const Topology: MessageFns<Topology> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Topology {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Topology {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5815,7 +5813,7 @@ export const Topology: MessageFns<Topology> = {
               break;
             }
 
-            message.appliedIndex = reader.uint64();
+            message.appliedIndex = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -5868,7 +5866,7 @@ function createBaseMetaMember(): MetaMember {
 }
 
 export const MetaMember: MessageFns<MetaMember> = {
-  encode(message: MetaMember, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MetaMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -5881,8 +5879,8 @@ export const MetaMember: MessageFns<MetaMember> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MetaMember {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MetaMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5944,7 +5942,7 @@ function createBaseBlockNodeState(): BlockNodeState {
 }
 
 export const BlockNodeState: MessageFns<BlockNodeState> = {
-  encode(message: BlockNodeState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.info !== undefined) {
       BlockNodeInfo.encode(message.info, writer.uint32(10).fork()).join();
     }
@@ -5969,8 +5967,8 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6011,7 +6009,7 @@ export const BlockNodeState: MessageFns<BlockNodeState> = {
               break;
             }
 
-            message.placedAt = reader.uint64();
+            message.placedAt = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -6070,7 +6068,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
 }
 
 export const BlockNodeReport: MessageFns<BlockNodeReport> = {
-  encode(message: BlockNodeReport, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== undefined) {
       BlockNodeInfo.encode(message.node, writer.uint32(10).fork()).join();
     }
@@ -6113,8 +6111,8 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeReport {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6139,7 +6137,7 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
               break;
             }
 
-            message.placedAt = reader.uint64();
+            message.placedAt = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -6155,7 +6153,7 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
               break;
             }
 
-            message.clientsVersion = reader.uint64();
+            message.clientsVersion = longToNumber(reader.uint64());
             continue;
           }
           case 15: {
@@ -6187,7 +6185,7 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
               break;
             }
 
-            message.refusedPuts = reader.uint64();
+            message.refusedPuts = longToNumber(reader.uint64());
             continue;
           }
           case 22: {
@@ -6195,7 +6193,7 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
               break;
             }
 
-            message.lackingBytes = reader.uint64();
+            message.lackingBytes = longToNumber(reader.uint64());
             continue;
           }
           case 41: {
@@ -6248,7 +6246,7 @@ function createBaseBlockNodeDisk(): BlockNodeDisk {
 }
 
 export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
-  encode(message: BlockNodeDisk, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeDisk, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -6258,8 +6256,8 @@ export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeDisk {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeDisk {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6284,7 +6282,7 @@ export const BlockNodeDisk: MessageFns<BlockNodeDisk> = {
               break;
             }
 
-            message.availableBytes = reader.uint64();
+            message.availableBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6315,7 +6313,7 @@ function createBaseBlockNodeReportReply(): BlockNodeReportReply {
 }
 
 export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
-  encode(message: BlockNodeReportReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeReportReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.nodes) {
       BlockNodeState.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -6346,8 +6344,8 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeReportReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeReportReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6449,7 +6447,7 @@ function createBaseRecall(): Recall {
 }
 
 export const Recall: MessageFns<Recall> = {
-  encode(message: Recall, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Recall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.recallId !== 0) {
       writer.uint32(8).uint64(message.recallId);
     }
@@ -6459,8 +6457,8 @@ export const Recall: MessageFns<Recall> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Recall {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Recall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6477,7 +6475,7 @@ export const Recall: MessageFns<Recall> = {
               break;
             }
 
-            message.recallId = reader.uint64();
+            message.recallId = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6506,7 +6504,7 @@ function createBaseRecalledInode(): RecalledInode {
 }
 
 export const RecalledInode: MessageFns<RecalledInode> = {
-  encode(message: RecalledInode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RecalledInode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -6522,8 +6520,8 @@ export const RecalledInode: MessageFns<RecalledInode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RecalledInode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RecalledInode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6540,7 +6538,7 @@ export const RecalledInode: MessageFns<RecalledInode> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6548,7 +6546,7 @@ export const RecalledInode: MessageFns<RecalledInode> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -6592,7 +6590,7 @@ function createBaseGranted(): Granted {
 }
 
 export const Granted: MessageFns<Granted> = {
-  encode(message: Granted, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Granted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.delegations) {
       Delegation.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -6614,8 +6612,8 @@ export const Granted: MessageFns<Granted> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Granted {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Granted {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6693,7 +6691,7 @@ function createBaseRecallDelegations(): RecallDelegations {
 }
 
 export const RecallDelegations: MessageFns<RecallDelegations> = {
-  encode(message: RecallDelegations, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RecallDelegations, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -6707,8 +6705,8 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RecallDelegations {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RecallDelegations {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6722,7 +6720,7 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -6730,7 +6728,7 @@ export const RecallDelegations: MessageFns<RecallDelegations> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -6764,7 +6762,7 @@ function createBaseLook(): Look {
 }
 
 export const Look: MessageFns<Look> = {
-  encode(message: Look, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Look, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -6778,8 +6776,8 @@ export const Look: MessageFns<Look> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Look {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Look {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6796,12 +6794,12 @@ export const Look: MessageFns<Look> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -6809,7 +6807,7 @@ export const Look: MessageFns<Look> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -6835,7 +6833,7 @@ function createBaseLooked(): Looked {
 }
 
 export const Looked: MessageFns<Looked> = {
-  encode(message: Looked, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Looked, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -6852,8 +6850,8 @@ export const Looked: MessageFns<Looked> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Looked {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Looked {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6870,12 +6868,12 @@ export const Looked: MessageFns<Looked> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -6883,7 +6881,7 @@ export const Looked: MessageFns<Looked> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -6917,7 +6915,7 @@ function createBaseReclaim(): Reclaim {
 }
 
 export const Reclaim: MessageFns<Reclaim> = {
-  encode(message: Reclaim, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Reclaim, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -6931,8 +6929,8 @@ export const Reclaim: MessageFns<Reclaim> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Reclaim {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Reclaim {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6946,7 +6944,7 @@ export const Reclaim: MessageFns<Reclaim> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -6954,7 +6952,7 @@ export const Reclaim: MessageFns<Reclaim> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -6988,7 +6986,7 @@ function createBaseReclaimed(): Reclaimed {
 }
 
 export const Reclaimed: MessageFns<Reclaimed> = {
-  encode(message: Reclaimed, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Reclaimed, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -7008,8 +7006,8 @@ export const Reclaimed: MessageFns<Reclaimed> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Reclaimed {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Reclaimed {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7023,7 +7021,7 @@ export const Reclaimed: MessageFns<Reclaimed> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7031,7 +7029,7 @@ export const Reclaimed: MessageFns<Reclaimed> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7081,7 +7079,7 @@ function createBaseInodes(): Inodes {
 }
 
 export const Inodes: MessageFns<Inodes> = {
-  encode(message: Inodes, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Inodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -7092,8 +7090,8 @@ export const Inodes: MessageFns<Inodes> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Inodes {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Inodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7107,7 +7105,7 @@ export const Inodes: MessageFns<Inodes> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7115,7 +7113,7 @@ export const Inodes: MessageFns<Inodes> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7141,12 +7139,12 @@ function createBasePaused(): Paused {
 }
 
 export const Paused: MessageFns<Paused> = {
-  encode(_: Paused, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: Paused, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Paused {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Paused {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7176,12 +7174,12 @@ function createBaseLendingReply(): LendingReply {
 }
 
 export const LendingReply: MessageFns<LendingReply> = {
-  encode(_: LendingReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: LendingReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LendingReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LendingReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7211,15 +7209,15 @@ function createBaseRecallAck(): RecallAck {
 }
 
 export const RecallAck: MessageFns<RecallAck> = {
-  encode(message: RecallAck, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RecallAck, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.recallId !== 0) {
       writer.uint32(8).uint64(message.recallId);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RecallAck {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RecallAck {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7236,7 +7234,7 @@ export const RecallAck: MessageFns<RecallAck> = {
               break;
             }
 
-            message.recallId = reader.uint64();
+            message.recallId = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7257,7 +7255,7 @@ function createBaseOpenInodesQuery(): OpenInodesQuery {
 }
 
 export const OpenInodesQuery: MessageFns<OpenInodesQuery> = {
-  encode(message: OpenInodesQuery, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OpenInodesQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.queryId !== 0) {
       writer.uint32(8).uint64(message.queryId);
     }
@@ -7271,8 +7269,8 @@ export const OpenInodesQuery: MessageFns<OpenInodesQuery> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OpenInodesQuery {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OpenInodesQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7289,12 +7287,12 @@ export const OpenInodesQuery: MessageFns<OpenInodesQuery> = {
               break;
             }
 
-            message.queryId = reader.uint64();
+            message.queryId = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7302,7 +7300,7 @@ export const OpenInodesQuery: MessageFns<OpenInodesQuery> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7328,7 +7326,7 @@ function createBaseOpenInodesReply(): OpenInodesReply {
 }
 
 export const OpenInodesReply: MessageFns<OpenInodesReply> = {
-  encode(message: OpenInodesReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OpenInodesReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.queryId !== 0) {
       writer.uint32(8).uint64(message.queryId);
     }
@@ -7342,8 +7340,8 @@ export const OpenInodesReply: MessageFns<OpenInodesReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OpenInodesReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OpenInodesReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7360,12 +7358,12 @@ export const OpenInodesReply: MessageFns<OpenInodesReply> = {
               break;
             }
 
-            message.queryId = reader.uint64();
+            message.queryId = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.open.push(reader.uint64());
+              message.open.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7373,7 +7371,7 @@ export const OpenInodesReply: MessageFns<OpenInodesReply> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.open.push(reader.uint64());
+                message.open.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7399,15 +7397,15 @@ function createBaseKnownBlocksRequest(): KnownBlocksRequest {
 }
 
 export const KnownBlocksRequest: MessageFns<KnownBlocksRequest> = {
-  encode(message: KnownBlocksRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: KnownBlocksRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): KnownBlocksRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): KnownBlocksRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7445,7 +7443,7 @@ function createBaseKnownBlocksReply(): KnownBlocksReply {
 }
 
 export const KnownBlocksReply: MessageFns<KnownBlocksReply> = {
-  encode(message: KnownBlocksReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: KnownBlocksReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.known.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.known) {
@@ -7456,8 +7454,8 @@ export const KnownBlocksReply: MessageFns<KnownBlocksReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): KnownBlocksReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): KnownBlocksReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7505,15 +7503,15 @@ function createBaseReconcileBlocks(): ReconcileBlocks {
 }
 
 export const ReconcileBlocks: MessageFns<ReconcileBlocks> = {
-  encode(message: ReconcileBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReconcileBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.copies) {
       BlockCopy.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReconcileBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReconcileBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7551,15 +7549,15 @@ function createBaseReconcileBlocksReply(): ReconcileBlocksReply {
 }
 
 export const ReconcileBlocksReply: MessageFns<ReconcileBlocksReply> = {
-  encode(message: ReconcileBlocksReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReconcileBlocksReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.condemned !== 0) {
       writer.uint32(8).uint32(message.condemned);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReconcileBlocksReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReconcileBlocksReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7597,7 +7595,7 @@ function createBaseGetLockRequest(): GetLockRequest {
 }
 
 export const GetLockRequest: MessageFns<GetLockRequest> = {
-  encode(message: GetLockRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetLockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.wanted !== undefined) {
       SetLock.encode(message.wanted, writer.uint32(10).fork()).join();
     }
@@ -7607,8 +7605,8 @@ export const GetLockRequest: MessageFns<GetLockRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetLockRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetLockRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7654,7 +7652,7 @@ function createBaseFinishReleases(): FinishReleases {
 }
 
 export const FinishReleases: MessageFns<FinishReleases> = {
-  encode(message: FinishReleases, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FinishReleases, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
@@ -7664,8 +7662,8 @@ export const FinishReleases: MessageFns<FinishReleases> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FinishReleases {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FinishReleases {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7682,7 +7680,7 @@ export const FinishReleases: MessageFns<FinishReleases> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -7690,7 +7688,7 @@ export const FinishReleases: MessageFns<FinishReleases> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7711,15 +7709,15 @@ function createBaseReleasesFinished(): ReleasesFinished {
 }
 
 export const ReleasesFinished: MessageFns<ReleasesFinished> = {
-  encode(message: ReleasesFinished, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReleasesFinished, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReleasesFinished {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReleasesFinished {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7736,7 +7734,7 @@ export const ReleasesFinished: MessageFns<ReleasesFinished> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7757,12 +7755,12 @@ function createBaseReleasesFinishedReply(): ReleasesFinishedReply {
 }
 
 export const ReleasesFinishedReply: MessageFns<ReleasesFinishedReply> = {
-  encode(_: ReleasesFinishedReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: ReleasesFinishedReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReleasesFinishedReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReleasesFinishedReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7792,7 +7790,7 @@ function createBaseGetLockReply(): GetLockReply {
 }
 
 export const GetLockReply: MessageFns<GetLockReply> = {
-  encode(message: GetLockReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetLockReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.held !== undefined) {
       SetLock.encode(message.held, writer.uint32(10).fork()).join();
     }
@@ -7811,8 +7809,8 @@ export const GetLockReply: MessageFns<GetLockReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetLockReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetLockReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7882,15 +7880,15 @@ function createBaseSessionLocks(): SessionLocks {
 }
 
 export const SessionLocks: MessageFns<SessionLocks> = {
-  encode(message: SessionLocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionLocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.locks) {
       SetLock.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionLocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionLocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7928,7 +7926,7 @@ function createBaseLockWaitRequest(): LockWaitRequest {
 }
 
 export const LockWaitRequest: MessageFns<LockWaitRequest> = {
-  encode(message: LockWaitRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockWaitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -7938,8 +7936,8 @@ export const LockWaitRequest: MessageFns<LockWaitRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockWaitRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockWaitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7956,7 +7954,7 @@ export const LockWaitRequest: MessageFns<LockWaitRequest> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -7964,7 +7962,7 @@ export const LockWaitRequest: MessageFns<LockWaitRequest> = {
               break;
             }
 
-            message.ticket = reader.uint64();
+            message.ticket = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7985,15 +7983,15 @@ function createBaseLockWaitReply(): LockWaitReply {
 }
 
 export const LockWaitReply: MessageFns<LockWaitReply> = {
-  encode(message: LockWaitReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockWaitReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.waiting !== false) {
       writer.uint32(8).bool(message.waiting);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockWaitReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockWaitReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8031,7 +8029,7 @@ function createBaseLockGranted(): LockGranted {
 }
 
 export const LockGranted: MessageFns<LockGranted> = {
-  encode(message: LockGranted, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockGranted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -8041,8 +8039,8 @@ export const LockGranted: MessageFns<LockGranted> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockGranted {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockGranted {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8059,7 +8057,7 @@ export const LockGranted: MessageFns<LockGranted> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -8067,7 +8065,7 @@ export const LockGranted: MessageFns<LockGranted> = {
               break;
             }
 
-            message.ticket = reader.uint64();
+            message.ticket = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8088,7 +8086,7 @@ function createBaseReadAt(): ReadAt {
 }
 
 export const ReadAt: MessageFns<ReadAt> = {
-  encode(message: ReadAt, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadAt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -8121,8 +8119,8 @@ export const ReadAt: MessageFns<ReadAt> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadAt {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadAt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8147,7 +8145,7 @@ export const ReadAt: MessageFns<ReadAt> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -8224,7 +8222,7 @@ function createBaseReadAtReply(): ReadAtReply {
 }
 
 export const ReadAtReply: MessageFns<ReadAtReply> = {
-  encode(message: ReadAtReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadAtReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.read?.$case) {
       case "lookup":
         LookupReply.encode(message.read.value, writer.uint32(42).fork()).join();
@@ -8251,8 +8249,8 @@ export const ReadAtReply: MessageFns<ReadAtReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadAtReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadAtReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8338,7 +8336,7 @@ function createBaseListSnapshots(): ListSnapshots {
 }
 
 export const ListSnapshots: MessageFns<ListSnapshots> = {
-  encode(message: ListSnapshots, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListSnapshots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.after !== "") {
       writer.uint32(10).string(message.after);
     }
@@ -8354,8 +8352,8 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListSnapshots {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSnapshots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8388,7 +8386,7 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -8426,7 +8424,7 @@ function createBaseSnapshotList(): SnapshotList {
 }
 
 export const SnapshotList: MessageFns<SnapshotList> = {
-  encode(message: SnapshotList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.snapshots) {
       Snapshot.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -8454,8 +8452,8 @@ export const SnapshotList: MessageFns<SnapshotList> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8496,7 +8494,7 @@ export const SnapshotList: MessageFns<SnapshotList> = {
               break;
             }
 
-            message.pastRows = reader.uint64();
+            message.pastRows = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -8504,7 +8502,7 @@ export const SnapshotList: MessageFns<SnapshotList> = {
               break;
             }
 
-            message.heldBytes = reader.uint64();
+            message.heldBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -8528,7 +8526,7 @@ export const SnapshotList: MessageFns<SnapshotList> = {
               break;
             }
 
-            message.predecessor = reader.uint64();
+            message.predecessor = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8549,7 +8547,7 @@ function createBaseTimeSpan(): TimeSpan {
 }
 
 export const TimeSpan: MessageFns<TimeSpan> = {
-  encode(message: TimeSpan, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TimeSpan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.fromSec !== 0) {
       writer.uint32(8).int64(message.fromSec);
     }
@@ -8559,8 +8557,8 @@ export const TimeSpan: MessageFns<TimeSpan> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TimeSpan {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TimeSpan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8577,7 +8575,7 @@ export const TimeSpan: MessageFns<TimeSpan> = {
               break;
             }
 
-            message.fromSec = reader.int64();
+            message.fromSec = longToNumber(reader.int64());
             continue;
           }
           case 2: {
@@ -8585,7 +8583,7 @@ export const TimeSpan: MessageFns<TimeSpan> = {
               break;
             }
 
-            message.toSec = reader.int64();
+            message.toSec = longToNumber(reader.int64());
             continue;
           }
         }
@@ -8606,7 +8604,7 @@ function createBaseHistoryStatus(): HistoryStatus {
 }
 
 export const HistoryStatus: MessageFns<HistoryStatus> = {
-  encode(message: HistoryStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HistoryStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.retentions) {
       Retention.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -8628,8 +8626,8 @@ export const HistoryStatus: MessageFns<HistoryStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HistoryStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8654,7 +8652,7 @@ export const HistoryStatus: MessageFns<HistoryStatus> = {
               break;
             }
 
-            message.moments = reader.uint64();
+            message.moments = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -8670,7 +8668,7 @@ export const HistoryStatus: MessageFns<HistoryStatus> = {
               break;
             }
 
-            message.heldBytes = reader.uint64();
+            message.heldBytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -8678,7 +8676,7 @@ export const HistoryStatus: MessageFns<HistoryStatus> = {
               break;
             }
 
-            message.rowBytes = reader.uint64();
+            message.rowBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -8707,7 +8705,7 @@ function createBaseChangeRetention(): ChangeRetention {
 }
 
 export const ChangeRetention: MessageFns<ChangeRetention> = {
-  encode(message: ChangeRetention, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeRetention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.path !== "") {
       writer.uint32(10).string(message.path);
     }
@@ -8720,8 +8718,8 @@ export const ChangeRetention: MessageFns<ChangeRetention> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeRetention {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRetention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8775,7 +8773,7 @@ function createBaseChangeSnapshots(): ChangeSnapshots {
 }
 
 export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
-  encode(message: ChangeSnapshots, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeSnapshots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "take":
         TakeSnapshot.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -8802,8 +8800,8 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeSnapshots {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeSnapshots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8885,11 +8883,11 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
 };
 
 function createBaseTakeSnapshot(): TakeSnapshot {
-  return { name: "", path: "", request: EMPTY_BYTES, strict: false };
+  return { name: "", path: "", request: new Uint8Array(0), strict: false };
 }
 
 export const TakeSnapshot: MessageFns<TakeSnapshot> = {
-  encode(message: TakeSnapshot, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TakeSnapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -8905,8 +8903,8 @@ export const TakeSnapshot: MessageFns<TakeSnapshot> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TakeSnapshot {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeSnapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8968,7 +8966,7 @@ function createBaseChangeSnapshotsReply(): ChangeSnapshotsReply {
 }
 
 export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
-  encode(message: ChangeSnapshotsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeSnapshotsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
     }
@@ -8981,8 +8979,8 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeSnapshotsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeSnapshotsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9032,11 +9030,11 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
 };
 
 function createBasePurgePath(): PurgePath {
-  return { path: "", request: EMPTY_BYTES, planned: undefined, lenient: undefined };
+  return { path: "", request: new Uint8Array(0), planned: undefined, lenient: undefined };
 }
 
 export const PurgePath: MessageFns<PurgePath> = {
-  encode(message: PurgePath, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgePath, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.path !== "") {
       writer.uint32(10).string(message.path);
     }
@@ -9052,8 +9050,8 @@ export const PurgePath: MessageFns<PurgePath> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgePath {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgePath {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9086,7 +9084,7 @@ export const PurgePath: MessageFns<PurgePath> = {
               break;
             }
 
-            message.planned = reader.uint64();
+            message.planned = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -9125,7 +9123,7 @@ function createBasePurgePlan(): PurgePlan {
 }
 
 export const PurgePlan: MessageFns<PurgePlan> = {
-  encode(message: PurgePlan, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgePlan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.files !== 0) {
       writer.uint32(8).uint64(message.files);
     }
@@ -9156,8 +9154,8 @@ export const PurgePlan: MessageFns<PurgePlan> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgePlan {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgePlan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9174,7 +9172,7 @@ export const PurgePlan: MessageFns<PurgePlan> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -9182,7 +9180,7 @@ export const PurgePlan: MessageFns<PurgePlan> = {
               break;
             }
 
-            message.versions = reader.uint64();
+            message.versions = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -9190,7 +9188,7 @@ export const PurgePlan: MessageFns<PurgePlan> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -9259,7 +9257,7 @@ function createBasePurgeReach(): PurgeReach {
 }
 
 export const PurgeReach: MessageFns<PurgeReach> = {
-  encode(message: PurgeReach, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgeReach, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -9272,8 +9270,8 @@ export const PurgeReach: MessageFns<PurgeReach> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgeReach {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeReach {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9290,7 +9288,7 @@ export const PurgeReach: MessageFns<PurgeReach> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -9327,7 +9325,7 @@ function createBasePurgeResult(): PurgeResult {
 }
 
 export const PurgeResult: MessageFns<PurgeResult> = {
-  encode(message: PurgeResult, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgeResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.openFiles !== 0) {
       writer.uint32(8).uint64(message.openFiles);
     }
@@ -9340,8 +9338,8 @@ export const PurgeResult: MessageFns<PurgeResult> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgeResult {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9358,7 +9356,7 @@ export const PurgeResult: MessageFns<PurgeResult> = {
               break;
             }
 
-            message.openFiles = reader.uint64();
+            message.openFiles = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -9374,7 +9372,7 @@ export const PurgeResult: MessageFns<PurgeResult> = {
               break;
             }
 
-            message.unplannedFiles = reader.uint64();
+            message.unplannedFiles = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -9395,7 +9393,7 @@ function createBaseGetGuard(): GetGuard {
 }
 
 export const GetGuard: MessageFns<GetGuard> = {
-  encode(message: GetGuard, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetGuard, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.moment !== 0) {
       writer.uint32(8).uint64(message.moment);
     }
@@ -9408,8 +9406,8 @@ export const GetGuard: MessageFns<GetGuard> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetGuard {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetGuard {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9426,7 +9424,7 @@ export const GetGuard: MessageFns<GetGuard> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -9434,7 +9432,7 @@ export const GetGuard: MessageFns<GetGuard> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -9463,7 +9461,7 @@ function createBaseGuardReply(): GuardReply {
 }
 
 export const GuardReply: MessageFns<GuardReply> = {
-  encode(message: GuardReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GuardReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== undefined) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -9473,8 +9471,8 @@ export const GuardReply: MessageFns<GuardReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GuardReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GuardReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9520,7 +9518,7 @@ function createBaseWithdrawn(): Withdrawn {
 }
 
 export const Withdrawn: MessageFns<Withdrawn> = {
-  encode(message: Withdrawn, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Withdrawn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.content !== false) {
       writer.uint32(8).bool(message.content);
     }
@@ -9530,8 +9528,8 @@ export const Withdrawn: MessageFns<Withdrawn> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Withdrawn {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Withdrawn {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9577,7 +9575,7 @@ function createBaseNotLeader(): NotLeader {
 }
 
 export const NotLeader: MessageFns<NotLeader> = {
-  encode(message: NotLeader, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NotLeader, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.leaderId !== "") {
       writer.uint32(10).string(message.leaderId);
     }
@@ -9587,8 +9585,8 @@ export const NotLeader: MessageFns<NotLeader> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NotLeader {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NotLeader {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9634,7 +9632,7 @@ function createBaseRequestError(): RequestError {
 }
 
 export const RequestError: MessageFns<RequestError> = {
-  encode(message: RequestError, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RequestError, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -9647,8 +9645,8 @@ export const RequestError: MessageFns<RequestError> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RequestError {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestError {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9697,7 +9695,18 @@ export const RequestError: MessageFns<RequestError> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

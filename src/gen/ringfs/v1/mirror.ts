@@ -5,9 +5,7 @@
 // source: ringfs/v1/mirror.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 export const MirrorRole = {
   /** UNSPECIFIED - the cluster takes writes */
@@ -165,7 +163,7 @@ function createBaseMirrorPeer(): MirrorPeer {
 }
 
 export const MirrorPeer: MessageFns<MirrorPeer> = {
-  encode(message: MirrorPeer, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MirrorPeer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -190,8 +188,8 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MirrorPeer {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorPeer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -232,7 +230,7 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -240,7 +238,7 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
               break;
             }
 
-            message.timeMs = reader.uint64();
+            message.timeMs = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -286,7 +284,7 @@ function createBaseMirrorRow(): MirrorRow {
 }
 
 export const MirrorRow: MessageFns<MirrorRow> = {
-  encode(message: MirrorRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MirrorRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.role !== 0) {
       writer.uint32(8).int32(message.role);
     }
@@ -314,8 +312,8 @@ export const MirrorRow: MessageFns<MirrorRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MirrorRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -348,7 +346,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.ownMoment = reader.uint64();
+            message.ownMoment = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -356,7 +354,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.shown = reader.uint64();
+            message.shown = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -364,7 +362,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.writer = reader.uint64();
+            message.writer = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -372,7 +370,7 @@ export const MirrorRow: MessageFns<MirrorRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -409,15 +407,15 @@ function createBaseDamagedFiles(): DamagedFiles {
 }
 
 export const DamagedFiles: MessageFns<DamagedFiles> = {
-  encode(message: DamagedFiles, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DamagedFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.files) {
       DamagedFile.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DamagedFiles {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFiles {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -451,11 +449,11 @@ export const DamagedFiles: MessageFns<DamagedFiles> = {
 };
 
 function createBaseDamagedFile(): DamagedFile {
-  return { ino: 0, path: EMPTY_BYTES, blockId: EMPTY_BYTES };
+  return { ino: 0, path: new Uint8Array(0), blockId: new Uint8Array(0) };
 }
 
 export const DamagedFile: MessageFns<DamagedFile> = {
-  encode(message: DamagedFile, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DamagedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -468,8 +466,8 @@ export const DamagedFile: MessageFns<DamagedFile> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DamagedFile {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFile {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -486,7 +484,7 @@ export const DamagedFile: MessageFns<DamagedFile> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -523,7 +521,7 @@ function createBaseChangeMirror(): ChangeMirror {
 }
 
 export const ChangeMirror: MessageFns<ChangeMirror> = {
-  encode(message: ChangeMirror, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeMirror, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "freeze":
         Freeze.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -562,8 +560,8 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeMirror {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeMirror {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -644,7 +642,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -652,7 +650,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.timeMs = reader.uint64();
+            message.timeMs = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -660,7 +658,7 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
               break;
             }
 
-            message.nextIno = reader.uint64();
+            message.nextIno = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -681,7 +679,7 @@ function createBaseFreeze(): Freeze {
 }
 
 export const Freeze: MessageFns<Freeze> = {
-  encode(message: Freeze, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Freeze, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ifEmpty !== false) {
       writer.uint32(8).bool(message.ifEmpty);
     }
@@ -691,8 +689,8 @@ export const Freeze: MessageFns<Freeze> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Freeze {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Freeze {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -738,12 +736,12 @@ function createBaseThaw(): Thaw {
 }
 
 export const Thaw: MessageFns<Thaw> = {
-  encode(_: Thaw, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: Thaw, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Thaw {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Thaw {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -773,7 +771,7 @@ function createBaseFollow(): Follow {
 }
 
 export const Follow: MessageFns<Follow> = {
-  encode(message: Follow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Follow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.source !== undefined) {
       MirrorPeer.encode(message.source, writer.uint32(10).fork()).join();
     }
@@ -786,8 +784,8 @@ export const Follow: MessageFns<Follow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Follow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Follow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -812,7 +810,7 @@ export const Follow: MessageFns<Follow> = {
               break;
             }
 
-            message.ownMoment = reader.uint64();
+            message.ownMoment = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -841,7 +839,7 @@ function createBaseBeginDelta(): BeginDelta {
 }
 
 export const BeginDelta: MessageFns<BeginDelta> = {
-  encode(message: BeginDelta, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BeginDelta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.after !== 0) {
       writer.uint32(8).uint64(message.after);
     }
@@ -854,8 +852,8 @@ export const BeginDelta: MessageFns<BeginDelta> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BeginDelta {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BeginDelta {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -872,7 +870,7 @@ export const BeginDelta: MessageFns<BeginDelta> = {
               break;
             }
 
-            message.after = reader.uint64();
+            message.after = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -909,7 +907,7 @@ function createBaseFinishDelta(): FinishDelta {
 }
 
 export const FinishDelta: MessageFns<FinishDelta> = {
-  encode(message: FinishDelta, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FinishDelta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.source !== undefined) {
       MirrorPeer.encode(message.source, writer.uint32(10).fork()).join();
     }
@@ -919,8 +917,8 @@ export const FinishDelta: MessageFns<FinishDelta> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FinishDelta {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FinishDelta {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -966,7 +964,7 @@ function createBaseMirrorRequest(): MirrorRequest {
 }
 
 export const MirrorRequest: MessageFns<MirrorRequest> = {
-  encode(message: MirrorRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MirrorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.change !== undefined) {
       ChangeMirror.encode(message.change, writer.uint32(10).fork()).join();
     }
@@ -976,8 +974,8 @@ export const MirrorRequest: MessageFns<MirrorRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MirrorRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1002,7 +1000,7 @@ export const MirrorRequest: MessageFns<MirrorRequest> = {
               break;
             }
 
-            message.momentBefore = reader.uint64();
+            message.momentBefore = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1032,7 +1030,7 @@ function createBaseMirrorReply(): MirrorReply {
 }
 
 export const MirrorReply: MessageFns<MirrorReply> = {
-  encode(message: MirrorReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MirrorReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.row !== undefined) {
       MirrorRow.encode(message.row, writer.uint32(10).fork()).join();
     }
@@ -1060,8 +1058,8 @@ export const MirrorReply: MessageFns<MirrorReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MirrorReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MirrorReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1110,7 +1108,7 @@ export const MirrorReply: MessageFns<MirrorReply> = {
               break;
             }
 
-            message.nowMs = reader.uint64();
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -1134,7 +1132,7 @@ export const MirrorReply: MessageFns<MirrorReply> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1150,7 +1148,18 @@ export const MirrorReply: MessageFns<MirrorReply> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/mount_questions.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Attr, Snapshot } from "./namespace.ts";
 import { QuotaId, QuotaList } from "./usage.ts";
 import {
@@ -123,7 +121,7 @@ function createBaseMountQuestion(): MountQuestion {
 }
 
 export const MountQuestion: MessageFns<MountQuestion> = {
-  encode(message: MountQuestion, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MountQuestion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -159,8 +157,8 @@ export const MountQuestion: MessageFns<MountQuestion> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MountQuestion {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MountQuestion {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -270,7 +268,7 @@ function createBaseMountAnswer(): MountAnswer {
 }
 
 export const MountAnswer: MessageFns<MountAnswer> = {
-  encode(message: MountAnswer, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MountAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.answer?.$case) {
       case "refusal":
         MountRefusal.encode(message.answer.value, writer.uint32(10).fork()).join();
@@ -306,8 +304,8 @@ export const MountAnswer: MessageFns<MountAnswer> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MountAnswer {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MountAnswer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -417,7 +415,7 @@ function createBaseMountRefusal(): MountRefusal {
 }
 
 export const MountRefusal: MessageFns<MountRefusal> = {
-  encode(message: MountRefusal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MountRefusal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -427,8 +425,8 @@ export const MountRefusal: MessageFns<MountRefusal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MountRefusal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MountRefusal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -474,12 +472,12 @@ function createBaseAskAboutMount(): AskAboutMount {
 }
 
 export const AskAboutMount: MessageFns<AskAboutMount> = {
-  encode(_: AskAboutMount, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: AskAboutMount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AskAboutMount {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AskAboutMount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -505,11 +503,11 @@ export const AskAboutMount: MessageFns<AskAboutMount> = {
 };
 
 function createBaseAboutMount(): AboutMount {
-  return { uid: 0, gid: 0, snapshotDirectory: EMPTY_BYTES, hasKey: false };
+  return { uid: 0, gid: 0, snapshotDirectory: new Uint8Array(0), hasKey: false };
 }
 
 export const AboutMount: MessageFns<AboutMount> = {
-  encode(message: AboutMount, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AboutMount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -525,8 +523,8 @@ export const AboutMount: MessageFns<AboutMount> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AboutMount {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AboutMount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -584,11 +582,11 @@ export const AboutMount: MessageFns<AboutMount> = {
 };
 
 function createBaseAskPurge(): AskPurge {
-  return { request: EMPTY_BYTES, planned: undefined };
+  return { request: new Uint8Array(0), planned: undefined };
 }
 
 export const AskPurge: MessageFns<AskPurge> = {
-  encode(message: AskPurge, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AskPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.request.length !== 0) {
       writer.uint32(10).bytes(message.request);
     }
@@ -598,8 +596,8 @@ export const AskPurge: MessageFns<AskPurge> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AskPurge {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AskPurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -624,7 +622,7 @@ export const AskPurge: MessageFns<AskPurge> = {
               break;
             }
 
-            message.planned = reader.uint64();
+            message.planned = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -645,12 +643,12 @@ function createBaseAskAttr(): AskAttr {
 }
 
 export const AskAttr: MessageFns<AskAttr> = {
-  encode(_: AskAttr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: AskAttr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AskAttr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AskAttr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -680,15 +678,15 @@ function createBaseAskLinkCount(): AskLinkCount {
 }
 
 export const AskLinkCount: MessageFns<AskLinkCount> = {
-  encode(message: AskLinkCount, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AskLinkCount, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.moment !== undefined) {
       writer.uint32(8).uint64(message.moment);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AskLinkCount {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AskLinkCount {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -705,7 +703,7 @@ export const AskLinkCount: MessageFns<AskLinkCount> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -726,7 +724,7 @@ function createBaseAskPasts(): AskPasts {
 }
 
 export const AskPasts: MessageFns<AskPasts> = {
-  encode(message: AskPasts, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AskPasts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== undefined) {
       writer.uint32(10).string(message.name);
     }
@@ -736,8 +734,8 @@ export const AskPasts: MessageFns<AskPasts> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AskPasts {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AskPasts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -783,7 +781,7 @@ function createBasePastsPage(): PastsPage {
 }
 
 export const PastsPage: MessageFns<PastsPage> = {
-  encode(message: PastsPage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PastsPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.pasts) {
       PastEntrance.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -793,8 +791,8 @@ export const PastsPage: MessageFns<PastsPage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PastsPage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PastsPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -840,7 +838,7 @@ function createBasePastEntrance(): PastEntrance {
 }
 
 export const PastEntrance: MessageFns<PastEntrance> = {
-  encode(message: PastEntrance, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PastEntrance, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
     }
@@ -850,8 +848,8 @@ export const PastEntrance: MessageFns<PastEntrance> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PastEntrance {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PastEntrance {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -892,7 +890,18 @@ export const PastEntrance: MessageFns<PastEntrance> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/namespace.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
 import { ChangeMirror } from "./mirror.ts";
@@ -1361,7 +1359,7 @@ function createBaseAttr(): Attr {
     version: 0,
     dataVersion: 0,
     parent: 0,
-    symlinkTarget: EMPTY_BYTES,
+    symlinkTarget: new Uint8Array(0),
     hasXattrs: false,
     hasAccessAcl: false,
     hasDefaultAcl: false,
@@ -1371,7 +1369,7 @@ function createBaseAttr(): Attr {
 }
 
 export const Attr: MessageFns<Attr> = {
-  encode(message: Attr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Attr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1450,8 +1448,8 @@ export const Attr: MessageFns<Attr> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Attr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Attr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1468,7 +1466,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1516,7 +1514,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.size = reader.uint64();
+            message.size = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -1524,7 +1522,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.allocatedBytes = reader.uint64();
+            message.allocatedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -1532,7 +1530,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.atimeSec = reader.int64();
+            message.atimeSec = longToNumber(reader.int64());
             continue;
           }
           case 10: {
@@ -1548,7 +1546,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.mtimeSec = reader.int64();
+            message.mtimeSec = longToNumber(reader.int64());
             continue;
           }
           case 12: {
@@ -1564,7 +1562,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.ctimeSec = reader.int64();
+            message.ctimeSec = longToNumber(reader.int64());
             continue;
           }
           case 14: {
@@ -1580,7 +1578,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.btimeSec = reader.int64();
+            message.btimeSec = longToNumber(reader.int64());
             continue;
           }
           case 16: {
@@ -1596,7 +1594,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 18: {
@@ -1604,7 +1602,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.dataVersion = reader.uint64();
+            message.dataVersion = longToNumber(reader.uint64());
             continue;
           }
           case 19: {
@@ -1612,7 +1610,7 @@ export const Attr: MessageFns<Attr> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 20: {
@@ -1681,7 +1679,7 @@ function createBaseReservation(): Reservation {
 }
 
 export const Reservation: MessageFns<Reservation> = {
-  encode(message: Reservation, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Reservation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.ranges) {
       ByteRange.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1691,8 +1689,8 @@ export const Reservation: MessageFns<Reservation> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Reservation {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Reservation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1717,7 +1715,7 @@ export const Reservation: MessageFns<Reservation> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1738,7 +1736,7 @@ function createBaseByteRange(): ByteRange {
 }
 
 export const ByteRange: MessageFns<ByteRange> = {
-  encode(message: ByteRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ByteRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.from !== 0) {
       writer.uint32(8).uint64(message.from);
     }
@@ -1748,8 +1746,8 @@ export const ByteRange: MessageFns<ByteRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ByteRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ByteRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1766,7 +1764,7 @@ export const ByteRange: MessageFns<ByteRange> = {
               break;
             }
 
-            message.from = reader.uint64();
+            message.from = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1774,7 +1772,7 @@ export const ByteRange: MessageFns<ByteRange> = {
               break;
             }
 
-            message.to = reader.uint64();
+            message.to = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1795,7 +1793,7 @@ function createBaseNameList(): NameList {
 }
 
 export const NameList: MessageFns<NameList> = {
-  encode(message: NameList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NameList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.directories) {
       NamesIn.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1805,8 +1803,8 @@ export const NameList: MessageFns<NameList> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NameList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NameList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1831,7 +1829,7 @@ export const NameList: MessageFns<NameList> = {
               break;
             }
 
-            message.home = reader.uint64();
+            message.home = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1852,7 +1850,7 @@ function createBaseNamesIn(): NamesIn {
 }
 
 export const NamesIn: MessageFns<NamesIn> = {
-  encode(message: NamesIn, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NamesIn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1862,8 +1860,8 @@ export const NamesIn: MessageFns<NamesIn> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NamesIn {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NamesIn {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1880,7 +1878,7 @@ export const NamesIn: MessageFns<NamesIn> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1909,7 +1907,7 @@ function createBaseDentry(): Dentry {
 }
 
 export const Dentry: MessageFns<Dentry> = {
-  encode(message: Dentry, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Dentry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1922,8 +1920,8 @@ export const Dentry: MessageFns<Dentry> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Dentry {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Dentry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1940,7 +1938,7 @@ export const Dentry: MessageFns<Dentry> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1956,7 +1954,7 @@ export const Dentry: MessageFns<Dentry> = {
               break;
             }
 
-            message.since = reader.uint64();
+            message.since = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1976,16 +1974,16 @@ function createBaseExtent(): Extent {
   return {
     offset: 0,
     length: 0,
-    blockId: EMPTY_BYTES,
+    blockId: new Uint8Array(0),
     blockOffset: 0,
     blockLength: 0,
-    inline: EMPTY_BYTES,
+    inline: new Uint8Array(0),
     packable: undefined,
   };
 }
 
 export const Extent: MessageFns<Extent> = {
-  encode(message: Extent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Extent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.offset !== 0) {
       writer.uint32(8).uint64(message.offset);
     }
@@ -2010,8 +2008,8 @@ export const Extent: MessageFns<Extent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Extent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Extent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2028,7 +2026,7 @@ export const Extent: MessageFns<Extent> = {
               break;
             }
 
-            message.offset = reader.uint64();
+            message.offset = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2036,7 +2034,7 @@ export const Extent: MessageFns<Extent> = {
               break;
             }
 
-            message.length = reader.uint64();
+            message.length = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2097,7 +2095,7 @@ function createBaseChunk(): Chunk {
 }
 
 export const Chunk: MessageFns<Chunk> = {
-  encode(message: Chunk, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Chunk, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2113,8 +2111,8 @@ export const Chunk: MessageFns<Chunk> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Chunk {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Chunk {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2131,7 +2129,7 @@ export const Chunk: MessageFns<Chunk> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2147,7 +2145,7 @@ export const Chunk: MessageFns<Chunk> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2174,12 +2172,12 @@ export const Chunk: MessageFns<Chunk> = {
 function createBaseMakeNode(): MakeNode {
   return {
     parent: 0,
-    name: EMPTY_BYTES,
+    name: new Uint8Array(0),
     mode: 0,
     uid: 0,
     gid: 0,
     rdev: 0,
-    symlinkTarget: EMPTY_BYTES,
+    symlinkTarget: new Uint8Array(0),
     umask: 0,
     ino: undefined,
     unnamed: undefined,
@@ -2188,7 +2186,7 @@ function createBaseMakeNode(): MakeNode {
 }
 
 export const MakeNode: MessageFns<MakeNode> = {
-  encode(message: MakeNode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MakeNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -2225,8 +2223,8 @@ export const MakeNode: MessageFns<MakeNode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MakeNode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MakeNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2243,7 +2241,7 @@ export const MakeNode: MessageFns<MakeNode> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2307,7 +2305,7 @@ export const MakeNode: MessageFns<MakeNode> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 14: {
@@ -2344,15 +2342,15 @@ function createBaseUnnamed(): Unnamed {
 }
 
 export const Unnamed: MessageFns<Unnamed> = {
-  encode(message: Unnamed, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Unnamed, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.linkable !== false) {
       writer.uint32(8).bool(message.linkable);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Unnamed {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Unnamed {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2386,11 +2384,11 @@ export const Unnamed: MessageFns<Unnamed> = {
 };
 
 function createBaseLink(): Link {
-  return { ino: 0, parent: 0, name: EMPTY_BYTES };
+  return { ino: 0, parent: 0, name: new Uint8Array(0) };
 }
 
 export const Link: MessageFns<Link> = {
-  encode(message: Link, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Link, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2403,8 +2401,8 @@ export const Link: MessageFns<Link> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Link {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Link {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2421,7 +2419,7 @@ export const Link: MessageFns<Link> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2429,7 +2427,7 @@ export const Link: MessageFns<Link> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2454,11 +2452,11 @@ export const Link: MessageFns<Link> = {
 };
 
 function createBaseUnlink(): Unlink {
-  return { parent: 0, name: EMPTY_BYTES };
+  return { parent: 0, name: new Uint8Array(0) };
 }
 
 export const Unlink: MessageFns<Unlink> = {
-  encode(message: Unlink, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Unlink, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -2468,8 +2466,8 @@ export const Unlink: MessageFns<Unlink> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Unlink {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Unlink {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2486,7 +2484,7 @@ export const Unlink: MessageFns<Unlink> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2511,11 +2509,11 @@ export const Unlink: MessageFns<Unlink> = {
 };
 
 function createBaseRemoveDir(): RemoveDir {
-  return { parent: 0, name: EMPTY_BYTES };
+  return { parent: 0, name: new Uint8Array(0) };
 }
 
 export const RemoveDir: MessageFns<RemoveDir> = {
-  encode(message: RemoveDir, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveDir, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -2525,8 +2523,8 @@ export const RemoveDir: MessageFns<RemoveDir> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveDir {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveDir {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2543,7 +2541,7 @@ export const RemoveDir: MessageFns<RemoveDir> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2568,11 +2566,11 @@ export const RemoveDir: MessageFns<RemoveDir> = {
 };
 
 function createBaseRename(): Rename {
-  return { parent: 0, name: EMPTY_BYTES, newParent: 0, newName: EMPTY_BYTES, flags: 0 };
+  return { parent: 0, name: new Uint8Array(0), newParent: 0, newName: new Uint8Array(0), flags: 0 };
 }
 
 export const Rename: MessageFns<Rename> = {
-  encode(message: Rename, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Rename, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -2591,8 +2589,8 @@ export const Rename: MessageFns<Rename> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Rename {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Rename {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2609,7 +2607,7 @@ export const Rename: MessageFns<Rename> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2625,7 +2623,7 @@ export const Rename: MessageFns<Rename> = {
               break;
             }
 
-            message.newParent = reader.uint64();
+            message.newParent = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2672,7 +2670,7 @@ function createBaseSetAttr(): SetAttr {
 }
 
 export const SetAttr: MessageFns<SetAttr> = {
-  encode(message: SetAttr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetAttr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2703,8 +2701,8 @@ export const SetAttr: MessageFns<SetAttr> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetAttr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetAttr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2721,7 +2719,7 @@ export const SetAttr: MessageFns<SetAttr> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2753,7 +2751,7 @@ export const SetAttr: MessageFns<SetAttr> = {
               break;
             }
 
-            message.size = reader.uint64();
+            message.size = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -2806,7 +2804,7 @@ function createBaseTime(): Time {
 }
 
 export const Time: MessageFns<Time> = {
-  encode(message: Time, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Time, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sec !== 0) {
       writer.uint32(8).int64(message.sec);
     }
@@ -2816,8 +2814,8 @@ export const Time: MessageFns<Time> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Time {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Time {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2834,7 +2832,7 @@ export const Time: MessageFns<Time> = {
               break;
             }
 
-            message.sec = reader.int64();
+            message.sec = longToNumber(reader.int64());
             continue;
           }
           case 2: {
@@ -2871,7 +2869,7 @@ function createBaseWriteExtents(): WriteExtents {
 }
 
 export const WriteExtents: MessageFns<WriteExtents> = {
-  encode(message: WriteExtents, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: WriteExtents, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2896,8 +2894,8 @@ export const WriteExtents: MessageFns<WriteExtents> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WriteExtents {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WriteExtents {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2914,7 +2912,7 @@ export const WriteExtents: MessageFns<WriteExtents> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2983,7 +2981,7 @@ function createBaseAppendExtents(): AppendExtents {
 }
 
 export const AppendExtents: MessageFns<AppendExtents> = {
-  encode(message: AppendExtents, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: AppendExtents, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -2999,8 +2997,8 @@ export const AppendExtents: MessageFns<AppendExtents> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): AppendExtents {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): AppendExtents {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3017,7 +3015,7 @@ export const AppendExtents: MessageFns<AppendExtents> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3062,7 +3060,7 @@ function createBaseFallocate(): Fallocate {
 }
 
 export const Fallocate: MessageFns<Fallocate> = {
-  encode(message: Fallocate, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Fallocate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3087,8 +3085,8 @@ export const Fallocate: MessageFns<Fallocate> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Fallocate {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Fallocate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3105,7 +3103,7 @@ export const Fallocate: MessageFns<Fallocate> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3113,7 +3111,7 @@ export const Fallocate: MessageFns<Fallocate> = {
               break;
             }
 
-            message.offset = reader.uint64();
+            message.offset = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3121,7 +3119,7 @@ export const Fallocate: MessageFns<Fallocate> = {
               break;
             }
 
-            message.length = reader.uint64();
+            message.length = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3174,7 +3172,7 @@ function createBaseCopyRange(): CopyRange {
 }
 
 export const CopyRange: MessageFns<CopyRange> = {
-  encode(message: CopyRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CopyRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3199,8 +3197,8 @@ export const CopyRange: MessageFns<CopyRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CopyRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CopyRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3217,7 +3215,7 @@ export const CopyRange: MessageFns<CopyRange> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3225,7 +3223,7 @@ export const CopyRange: MessageFns<CopyRange> = {
               break;
             }
 
-            message.offset = reader.uint64();
+            message.offset = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -3233,7 +3231,7 @@ export const CopyRange: MessageFns<CopyRange> = {
               break;
             }
 
-            message.source = reader.uint64();
+            message.source = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3241,7 +3239,7 @@ export const CopyRange: MessageFns<CopyRange> = {
               break;
             }
 
-            message.sourceOffset = reader.uint64();
+            message.sourceOffset = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -3249,7 +3247,7 @@ export const CopyRange: MessageFns<CopyRange> = {
               break;
             }
 
-            message.length = reader.uint64();
+            message.length = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3282,11 +3280,11 @@ export const CopyRange: MessageFns<CopyRange> = {
 };
 
 function createBaseSetXattr(): SetXattr {
-  return { ino: 0, name: EMPTY_BYTES, value: EMPTY_BYTES, flags: 0, clearSgid: false };
+  return { ino: 0, name: new Uint8Array(0), value: new Uint8Array(0), flags: 0, clearSgid: false };
 }
 
 export const SetXattr: MessageFns<SetXattr> = {
-  encode(message: SetXattr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetXattr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3305,8 +3303,8 @@ export const SetXattr: MessageFns<SetXattr> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetXattr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetXattr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3323,7 +3321,7 @@ export const SetXattr: MessageFns<SetXattr> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3372,11 +3370,11 @@ export const SetXattr: MessageFns<SetXattr> = {
 };
 
 function createBaseRemoveXattr(): RemoveXattr {
-  return { ino: 0, name: EMPTY_BYTES };
+  return { ino: 0, name: new Uint8Array(0) };
 }
 
 export const RemoveXattr: MessageFns<RemoveXattr> = {
-  encode(message: RemoveXattr, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveXattr, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3386,8 +3384,8 @@ export const RemoveXattr: MessageFns<RemoveXattr> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveXattr {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveXattr {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3404,7 +3402,7 @@ export const RemoveXattr: MessageFns<RemoveXattr> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3433,7 +3431,7 @@ function createBaseLockRange(): LockRange {
 }
 
 export const LockRange: MessageFns<LockRange> = {
-  encode(message: LockRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.firstHigh !== 0) {
       writer.uint32(8).uint32(message.firstHigh);
     }
@@ -3449,8 +3447,8 @@ export const LockRange: MessageFns<LockRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3512,7 +3510,7 @@ function createBaseSetLock(): SetLock {
 }
 
 export const SetLock: MessageFns<SetLock> = {
-  encode(message: SetLock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetLock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3537,8 +3535,8 @@ export const SetLock: MessageFns<SetLock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetLock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetLock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3555,7 +3553,7 @@ export const SetLock: MessageFns<SetLock> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3571,7 +3569,7 @@ export const SetLock: MessageFns<SetLock> = {
               break;
             }
 
-            message.owner = reader.uint64();
+            message.owner = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -3603,7 +3601,7 @@ export const SetLock: MessageFns<SetLock> = {
               break;
             }
 
-            message.ticket = reader.uint64();
+            message.ticket = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3624,7 +3622,7 @@ function createBaseCancelLock(): CancelLock {
 }
 
 export const CancelLock: MessageFns<CancelLock> = {
-  encode(message: CancelLock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CancelLock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3634,8 +3632,8 @@ export const CancelLock: MessageFns<CancelLock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CancelLock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CancelLock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3652,7 +3650,7 @@ export const CancelLock: MessageFns<CancelLock> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3660,7 +3658,7 @@ export const CancelLock: MessageFns<CancelLock> = {
               break;
             }
 
-            message.ticket = reader.uint64();
+            message.ticket = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3681,7 +3679,7 @@ function createBaseOp(): Op {
 }
 
 export const Op: MessageFns<Op> = {
-  encode(message: Op, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Op, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "makeNode":
         MakeNode.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -3729,8 +3727,8 @@ export const Op: MessageFns<Op> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Op {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Op {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3872,7 +3870,7 @@ function createBasePrecondition(): Precondition {
 }
 
 export const Precondition: MessageFns<Precondition> = {
-  encode(message: Precondition, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Precondition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "inode":
         InodeVersion.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -3887,8 +3885,8 @@ export const Precondition: MessageFns<Precondition> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Precondition {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Precondition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3942,7 +3940,7 @@ function createBaseInodeVersion(): InodeVersion {
 }
 
 export const InodeVersion: MessageFns<InodeVersion> = {
-  encode(message: InodeVersion, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InodeVersion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -3952,8 +3950,8 @@ export const InodeVersion: MessageFns<InodeVersion> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InodeVersion {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InodeVersion {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -3970,7 +3968,7 @@ export const InodeVersion: MessageFns<InodeVersion> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -3978,7 +3976,7 @@ export const InodeVersion: MessageFns<InodeVersion> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3999,7 +3997,7 @@ function createBaseChunkVersion(): ChunkVersion {
 }
 
 export const ChunkVersion: MessageFns<ChunkVersion> = {
-  encode(message: ChunkVersion, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChunkVersion, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4012,8 +4010,8 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChunkVersion {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChunkVersion {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4030,7 +4028,7 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4046,7 +4044,7 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4063,11 +4061,11 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
 };
 
 function createBaseDentryTarget(): DentryTarget {
-  return { parent: 0, name: EMPTY_BYTES, ino: 0 };
+  return { parent: 0, name: new Uint8Array(0), ino: 0 };
 }
 
 export const DentryTarget: MessageFns<DentryTarget> = {
-  encode(message: DentryTarget, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DentryTarget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -4080,8 +4078,8 @@ export const DentryTarget: MessageFns<DentryTarget> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DentryTarget {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DentryTarget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4098,7 +4096,7 @@ export const DentryTarget: MessageFns<DentryTarget> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4114,7 +4112,7 @@ export const DentryTarget: MessageFns<DentryTarget> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4148,7 +4146,7 @@ function createBaseCommit(): Commit {
 }
 
 export const Commit: MessageFns<Commit> = {
-  encode(message: Commit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Commit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -4188,8 +4186,8 @@ export const Commit: MessageFns<Commit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Commit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Commit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4206,7 +4204,7 @@ export const Commit: MessageFns<Commit> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4214,7 +4212,7 @@ export const Commit: MessageFns<Commit> = {
               break;
             }
 
-            message.sequence = reader.uint64();
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4222,7 +4220,7 @@ export const Commit: MessageFns<Commit> = {
               break;
             }
 
-            message.ackedBelow = reader.uint64();
+            message.ackedBelow = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4254,7 +4252,7 @@ export const Commit: MessageFns<Commit> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -4262,7 +4260,7 @@ export const Commit: MessageFns<Commit> = {
               break;
             }
 
-            message.after = reader.uint64();
+            message.after = longToNumber(reader.uint64());
             continue;
           }
           case 20: {
@@ -4315,7 +4313,7 @@ function createBaseDelegation(): Delegation {
 }
 
 export const Delegation: MessageFns<Delegation> = {
-  encode(message: Delegation, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Delegation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4325,8 +4323,8 @@ export const Delegation: MessageFns<Delegation> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Delegation {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Delegation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4343,7 +4341,7 @@ export const Delegation: MessageFns<Delegation> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4351,7 +4349,7 @@ export const Delegation: MessageFns<Delegation> = {
               break;
             }
 
-            message.epoch = reader.uint64();
+            message.epoch = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4372,7 +4370,7 @@ function createBaseInoRange(): InoRange {
 }
 
 export const InoRange: MessageFns<InoRange> = {
-  encode(message: InoRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InoRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.next !== 0) {
       writer.uint32(8).uint64(message.next);
     }
@@ -4382,8 +4380,8 @@ export const InoRange: MessageFns<InoRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InoRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InoRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4400,7 +4398,7 @@ export const InoRange: MessageFns<InoRange> = {
               break;
             }
 
-            message.next = reader.uint64();
+            message.next = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4408,7 +4406,7 @@ export const InoRange: MessageFns<InoRange> = {
               break;
             }
 
-            message.end = reader.uint64();
+            message.end = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4438,7 +4436,7 @@ function createBaseBatch(): Batch {
 }
 
 export const Batch: MessageFns<Batch> = {
-  encode(message: Batch, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Batch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -4470,8 +4468,8 @@ export const Batch: MessageFns<Batch> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Batch {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Batch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4488,7 +4486,7 @@ export const Batch: MessageFns<Batch> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4496,7 +4494,7 @@ export const Batch: MessageFns<Batch> = {
               break;
             }
 
-            message.sequence = reader.uint64();
+            message.sequence = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4504,7 +4502,7 @@ export const Batch: MessageFns<Batch> = {
               break;
             }
 
-            message.ackedBelow = reader.uint64();
+            message.ackedBelow = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4512,7 +4510,7 @@ export const Batch: MessageFns<Batch> = {
               break;
             }
 
-            message.after = reader.uint64();
+            message.after = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -4533,7 +4531,7 @@ export const Batch: MessageFns<Batch> = {
           }
           case 7: {
             if (tag === 56) {
-              message.giveBack.push(reader.uint64());
+              message.giveBack.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -4541,7 +4539,7 @@ export const Batch: MessageFns<Batch> = {
             if (tag === 58) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.giveBack.push(reader.uint64());
+                message.giveBack.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -4575,7 +4573,7 @@ function createBaseChange(): Change {
 }
 
 export const Change: MessageFns<Change> = {
-  encode(message: Change, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Change, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -4591,8 +4589,8 @@ export const Change: MessageFns<Change> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Change {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Change {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4625,7 +4623,7 @@ export const Change: MessageFns<Change> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4654,7 +4652,7 @@ function createBaseTouchedInode(): TouchedInode {
 }
 
 export const TouchedInode: MessageFns<TouchedInode> = {
-  encode(message: TouchedInode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TouchedInode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.attr !== undefined) {
       Attr.encode(message.attr, writer.uint32(10).fork()).join();
     }
@@ -4670,8 +4668,8 @@ export const TouchedInode: MessageFns<TouchedInode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TouchedInode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TouchedInode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4696,7 +4694,7 @@ export const TouchedInode: MessageFns<TouchedInode> = {
               break;
             }
 
-            message.previousVersion = reader.uint64();
+            message.previousVersion = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4704,7 +4702,7 @@ export const TouchedInode: MessageFns<TouchedInode> = {
               break;
             }
 
-            message.previousDataVersion = reader.uint64();
+            message.previousDataVersion = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -4733,7 +4731,7 @@ function createBaseOpResult(): OpResult {
 }
 
 export const OpResult: MessageFns<OpResult> = {
-  encode(message: OpResult, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OpResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -4749,8 +4747,8 @@ export const OpResult: MessageFns<OpResult> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OpResult {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OpResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4767,7 +4765,7 @@ export const OpResult: MessageFns<OpResult> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -4775,7 +4773,7 @@ export const OpResult: MessageFns<OpResult> = {
               break;
             }
 
-            message.offset = reader.uint64();
+            message.offset = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -4783,7 +4781,7 @@ export const OpResult: MessageFns<OpResult> = {
               break;
             }
 
-            message.length = reader.uint64();
+            message.length = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -4812,7 +4810,7 @@ function createBaseCommitOk(): CommitOk {
 }
 
 export const CommitOk: MessageFns<CommitOk> = {
-  encode(message: CommitOk, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CommitOk, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.results) {
       OpResult.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -4822,8 +4820,8 @@ export const CommitOk: MessageFns<CommitOk> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CommitOk {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitOk {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4869,7 +4867,7 @@ function createBaseCommitRejected(): CommitRejected {
 }
 
 export const CommitRejected: MessageFns<CommitRejected> = {
-  encode(message: CommitRejected, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CommitRejected, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.errno !== 0) {
       writer.uint32(8).uint32(message.errno);
     }
@@ -4885,8 +4883,8 @@ export const CommitRejected: MessageFns<CommitRejected> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CommitRejected {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitRejected {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4948,15 +4946,15 @@ function createBaseMissingBlocks(): MissingBlocks {
 }
 
 export const MissingBlocks: MessageFns<MissingBlocks> = {
-  encode(message: MissingBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MissingBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MissingBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MissingBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -4994,7 +4992,7 @@ function createBaseCommitResult(): CommitResult {
 }
 
 export const CommitResult: MessageFns<CommitResult> = {
-  encode(message: CommitResult, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CommitResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -5027,8 +5025,8 @@ export const CommitResult: MessageFns<CommitResult> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CommitResult {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CommitResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5045,7 +5043,7 @@ export const CommitResult: MessageFns<CommitResult> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5130,7 +5128,7 @@ function createBaseEdits(): Edits {
 }
 
 export const Edits: MessageFns<Edits> = {
-  encode(message: Edits, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Edits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       EntryEdit.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -5143,8 +5141,8 @@ export const Edits: MessageFns<Edits> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Edits {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Edits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5194,11 +5192,11 @@ export const Edits: MessageFns<Edits> = {
 };
 
 function createBaseEntryEdit(): EntryEdit {
-  return { parent: 0, name: EMPTY_BYTES, before: undefined, after: undefined };
+  return { parent: 0, name: new Uint8Array(0), before: undefined, after: undefined };
 }
 
 export const EntryEdit: MessageFns<EntryEdit> = {
-  encode(message: EntryEdit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: EntryEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -5214,8 +5212,8 @@ export const EntryEdit: MessageFns<EntryEdit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): EntryEdit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5232,7 +5230,7 @@ export const EntryEdit: MessageFns<EntryEdit> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5286,7 +5284,7 @@ function createBaseContentEdit(): ContentEdit {
 }
 
 export const ContentEdit: MessageFns<ContentEdit> = {
-  encode(message: ContentEdit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ContentEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -5314,8 +5312,8 @@ export const ContentEdit: MessageFns<ContentEdit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ContentEdit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ContentEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5332,7 +5330,7 @@ export const ContentEdit: MessageFns<ContentEdit> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5340,7 +5338,7 @@ export const ContentEdit: MessageFns<ContentEdit> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -5356,7 +5354,7 @@ export const ContentEdit: MessageFns<ContentEdit> = {
               break;
             }
 
-            message.holeFrom = reader.uint64();
+            message.holeFrom = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -5364,7 +5362,7 @@ export const ContentEdit: MessageFns<ContentEdit> = {
               break;
             }
 
-            message.holeTo = reader.uint64();
+            message.holeTo = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -5409,7 +5407,7 @@ function createBaseSentExtents(): SentExtents {
 }
 
 export const SentExtents: MessageFns<SentExtents> = {
-  encode(message: SentExtents, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SentExtents, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.op !== 0) {
       writer.uint32(8).uint32(message.op);
     }
@@ -5422,8 +5420,8 @@ export const SentExtents: MessageFns<SentExtents> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SentExtents {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SentExtents {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5448,7 +5446,7 @@ export const SentExtents: MessageFns<SentExtents> = {
               break;
             }
 
-            message.base = reader.uint64();
+            message.base = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -5456,7 +5454,7 @@ export const SentExtents: MessageFns<SentExtents> = {
               break;
             }
 
-            message.end = reader.uint64();
+            message.end = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5473,11 +5471,11 @@ export const SentExtents: MessageFns<SentExtents> = {
 };
 
 function createBaseXattrEdit(): XattrEdit {
-  return { ino: 0, name: EMPTY_BYTES, value: undefined, leftOut: false };
+  return { ino: 0, name: new Uint8Array(0), value: undefined, leftOut: false };
 }
 
 export const XattrEdit: MessageFns<XattrEdit> = {
-  encode(message: XattrEdit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: XattrEdit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -5493,8 +5491,8 @@ export const XattrEdit: MessageFns<XattrEdit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): XattrEdit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): XattrEdit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5511,7 +5509,7 @@ export const XattrEdit: MessageFns<XattrEdit> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -5556,7 +5554,7 @@ function createBaseBatchResult(): BatchResult {
 }
 
 export const BatchResult: MessageFns<BatchResult> = {
-  encode(message: BatchResult, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BatchResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.lost !== false) {
       writer.uint32(8).bool(message.lost);
     }
@@ -5566,8 +5564,8 @@ export const BatchResult: MessageFns<BatchResult> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BatchResult {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BatchResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5613,7 +5611,7 @@ function createBaseChangeFailure(): ChangeFailure {
 }
 
 export const ChangeFailure: MessageFns<ChangeFailure> = {
-  encode(message: ChangeFailure, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeFailure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.change !== 0) {
       writer.uint32(8).uint32(message.change);
     }
@@ -5626,8 +5624,8 @@ export const ChangeFailure: MessageFns<ChangeFailure> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeFailure {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeFailure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5681,7 +5679,7 @@ function createBaseDelegated(): Delegated {
 }
 
 export const Delegated: MessageFns<Delegated> = {
-  encode(message: Delegated, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Delegated, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -5692,8 +5690,8 @@ export const Delegated: MessageFns<Delegated> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Delegated {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Delegated {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5707,7 +5705,7 @@ export const Delegated: MessageFns<Delegated> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -5715,7 +5713,7 @@ export const Delegated: MessageFns<Delegated> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -5741,12 +5739,12 @@ function createBaseOutOfOrder(): OutOfOrder {
 }
 
 export const OutOfOrder: MessageFns<OutOfOrder> = {
-  encode(_: OutOfOrder, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: OutOfOrder, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OutOfOrder {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OutOfOrder {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5776,12 +5774,12 @@ function createBaseSessionUnknown(): SessionUnknown {
 }
 
 export const SessionUnknown: MessageFns<SessionUnknown> = {
-  encode(_: SessionUnknown, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: SessionUnknown, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionUnknown {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionUnknown {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -5811,7 +5809,7 @@ function createBaseCommand(): Command {
 }
 
 export const Command: MessageFns<Command> = {
-  encode(message: Command, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Command, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "commit":
         Commit.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -5973,8 +5971,8 @@ export const Command: MessageFns<Command> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Command {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Command {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6420,15 +6418,15 @@ function createBaseNoteReads(): NoteReads {
 }
 
 export const NoteReads: MessageFns<NoteReads> = {
-  encode(message: NoteReads, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NoteReads, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.reads) {
       InodeRead.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NoteReads {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteReads {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6466,7 +6464,7 @@ function createBaseInodeRead(): InodeRead {
 }
 
 export const InodeRead: MessageFns<InodeRead> = {
-  encode(message: InodeRead, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InodeRead, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -6482,8 +6480,8 @@ export const InodeRead: MessageFns<InodeRead> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InodeRead {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InodeRead {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6500,7 +6498,7 @@ export const InodeRead: MessageFns<InodeRead> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6516,7 +6514,7 @@ export const InodeRead: MessageFns<InodeRead> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -6547,7 +6545,7 @@ function createBaseSnapshot(): Snapshot {
     path: "",
     moment: 0,
     time: undefined,
-    request: EMPTY_BYTES,
+    request: new Uint8Array(0),
     schedule: "",
     silentClients: [],
     purged: undefined,
@@ -6555,7 +6553,7 @@ function createBaseSnapshot(): Snapshot {
 }
 
 export const Snapshot: MessageFns<Snapshot> = {
-  encode(message: Snapshot, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Snapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -6586,8 +6584,8 @@ export const Snapshot: MessageFns<Snapshot> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Snapshot {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Snapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6612,7 +6610,7 @@ export const Snapshot: MessageFns<Snapshot> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -6628,7 +6626,7 @@ export const Snapshot: MessageFns<Snapshot> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -6689,7 +6687,7 @@ function createBaseNotePurge(): NotePurge {
 }
 
 export const NotePurge: MessageFns<NotePurge> = {
-  encode(message: NotePurge, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NotePurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -6699,8 +6697,8 @@ export const NotePurge: MessageFns<NotePurge> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NotePurge {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NotePurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6725,7 +6723,7 @@ export const NotePurge: MessageFns<NotePurge> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6746,7 +6744,7 @@ function createBaseDeleteSnapshot(): DeleteSnapshot {
 }
 
 export const DeleteSnapshot: MessageFns<DeleteSnapshot> = {
-  encode(message: DeleteSnapshot, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DeleteSnapshot, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -6756,8 +6754,8 @@ export const DeleteSnapshot: MessageFns<DeleteSnapshot> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DeleteSnapshot {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteSnapshot {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6782,7 +6780,7 @@ export const DeleteSnapshot: MessageFns<DeleteSnapshot> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6803,7 +6801,7 @@ function createBaseSchedule(): Schedule {
 }
 
 export const Schedule: MessageFns<Schedule> = {
-  encode(message: Schedule, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Schedule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -6822,8 +6820,8 @@ export const Schedule: MessageFns<Schedule> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Schedule {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Schedule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6848,7 +6846,7 @@ export const Schedule: MessageFns<Schedule> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -6893,15 +6891,15 @@ function createBaseRemoveSchedule(): RemoveSchedule {
 }
 
 export const RemoveSchedule: MessageFns<RemoveSchedule> = {
-  encode(message: RemoveSchedule, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveSchedule, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveSchedule {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveSchedule {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6939,7 +6937,7 @@ function createBaseMoment(): Moment {
 }
 
 export const Moment: MessageFns<Moment> = {
-  encode(message: Moment, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Moment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -6952,8 +6950,8 @@ export const Moment: MessageFns<Moment> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Moment {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Moment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -6970,7 +6968,7 @@ export const Moment: MessageFns<Moment> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -6986,7 +6984,7 @@ export const Moment: MessageFns<Moment> = {
               break;
             }
 
-            message.elapsedMs = reader.uint64();
+            message.elapsedMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7007,7 +7005,7 @@ function createBaseTick(): Tick {
 }
 
 export const Tick: MessageFns<Tick> = {
-  encode(message: Tick, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Tick, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -7023,8 +7021,8 @@ export const Tick: MessageFns<Tick> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Tick {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Tick {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7049,7 +7047,7 @@ export const Tick: MessageFns<Tick> = {
               break;
             }
 
-            message.elapsedMs = reader.uint64();
+            message.elapsedMs = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -7065,7 +7063,7 @@ export const Tick: MessageFns<Tick> = {
               break;
             }
 
-            message.quietIndex = reader.uint64();
+            message.quietIndex = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7086,7 +7084,7 @@ function createBaseDropMoments(): DropMoments {
 }
 
 export const DropMoments: MessageFns<DropMoments> = {
-  encode(message: DropMoments, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DropMoments, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.moments.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.moments) {
@@ -7097,8 +7095,8 @@ export const DropMoments: MessageFns<DropMoments> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DropMoments {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DropMoments {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7112,7 +7110,7 @@ export const DropMoments: MessageFns<DropMoments> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.moments.push(reader.uint64());
+              message.moments.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7120,7 +7118,7 @@ export const DropMoments: MessageFns<DropMoments> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.moments.push(reader.uint64());
+                message.moments.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7146,7 +7144,7 @@ function createBaseDropJournal(): DropJournal {
 }
 
 export const DropJournal: MessageFns<DropJournal> = {
-  encode(message: DropJournal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DropJournal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.indexes.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.indexes) {
@@ -7164,8 +7162,8 @@ export const DropJournal: MessageFns<DropJournal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DropJournal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DropJournal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7179,7 +7177,7 @@ export const DropJournal: MessageFns<DropJournal> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.indexes.push(reader.uint64());
+              message.indexes.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7187,7 +7185,7 @@ export const DropJournal: MessageFns<DropJournal> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.indexes.push(reader.uint64());
+                message.indexes.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7197,7 +7195,7 @@ export const DropJournal: MessageFns<DropJournal> = {
           }
           case 2: {
             if (tag === 16) {
-              message.sessions.push(reader.uint64());
+              message.sessions.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7205,7 +7203,7 @@ export const DropJournal: MessageFns<DropJournal> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.sessions.push(reader.uint64());
+                message.sessions.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7231,7 +7229,7 @@ function createBaseRetention(): Retention {
 }
 
 export const Retention: MessageFns<Retention> = {
-  encode(message: Retention, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Retention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.root !== 0) {
       writer.uint32(8).uint64(message.root);
     }
@@ -7247,8 +7245,8 @@ export const Retention: MessageFns<Retention> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Retention {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Retention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7265,7 +7263,7 @@ export const Retention: MessageFns<Retention> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -7310,7 +7308,7 @@ function createBaseFormerRoots(): FormerRoots {
 }
 
 export const FormerRoots: MessageFns<FormerRoots> = {
-  encode(message: FormerRoots, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FormerRoots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -7321,8 +7319,8 @@ export const FormerRoots: MessageFns<FormerRoots> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FormerRoots {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FormerRoots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7336,7 +7334,7 @@ export const FormerRoots: MessageFns<FormerRoots> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7344,7 +7342,7 @@ export const FormerRoots: MessageFns<FormerRoots> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7370,7 +7368,7 @@ function createBaseMoveSetting(): MoveSetting {
 }
 
 export const MoveSetting: MessageFns<MoveSetting> = {
-  encode(message: MoveSetting, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MoveSetting, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -7389,8 +7387,8 @@ export const MoveSetting: MessageFns<MoveSetting> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MoveSetting {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MoveSetting {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7423,7 +7421,7 @@ export const MoveSetting: MessageFns<MoveSetting> = {
               break;
             }
 
-            message.from = reader.uint64();
+            message.from = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -7431,7 +7429,7 @@ export const MoveSetting: MessageFns<MoveSetting> = {
               break;
             }
 
-            message.to = reader.uint64();
+            message.to = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -7460,7 +7458,7 @@ function createBaseNoteRestored(): NoteRestored {
 }
 
 export const NoteRestored: MessageFns<NoteRestored> = {
-  encode(message: NoteRestored, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NoteRestored, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -7474,8 +7472,8 @@ export const NoteRestored: MessageFns<NoteRestored> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NoteRestored {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteRestored {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7489,7 +7487,7 @@ export const NoteRestored: MessageFns<NoteRestored> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -7497,7 +7495,7 @@ export const NoteRestored: MessageFns<NoteRestored> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -7531,15 +7529,15 @@ function createBaseRemoveRetention(): RemoveRetention {
 }
 
 export const RemoveRetention: MessageFns<RemoveRetention> = {
-  encode(message: RemoveRetention, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveRetention, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.root !== 0) {
       writer.uint32(8).uint64(message.root);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveRetention {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveRetention {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7556,7 +7554,7 @@ export const RemoveRetention: MessageFns<RemoveRetention> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7577,15 +7575,15 @@ function createBaseForget(): Forget {
 }
 
 export const Forget: MessageFns<Forget> = {
-  encode(message: Forget, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Forget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.rows) {
       ForgottenRow.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Forget {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Forget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7619,11 +7617,11 @@ export const Forget: MessageFns<Forget> = {
 };
 
 function createBaseForgottenRow(): ForgottenRow {
-  return { key: EMPTY_BYTES, died: 0 };
+  return { key: new Uint8Array(0), died: 0 };
 }
 
 export const ForgottenRow: MessageFns<ForgottenRow> = {
-  encode(message: ForgottenRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ForgottenRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
     }
@@ -7633,8 +7631,8 @@ export const ForgottenRow: MessageFns<ForgottenRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ForgottenRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ForgottenRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7659,7 +7657,7 @@ export const ForgottenRow: MessageFns<ForgottenRow> = {
               break;
             }
 
-            message.died = reader.uint64();
+            message.died = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7680,15 +7678,15 @@ function createBaseRaiseLevel(): RaiseLevel {
 }
 
 export const RaiseLevel: MessageFns<RaiseLevel> = {
-  encode(message: RaiseLevel, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaiseLevel, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.level !== 0) {
       writer.uint32(8).uint32(message.level);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaiseLevel {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaiseLevel {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7726,7 +7724,7 @@ function createBaseBeginEpoch(): BeginEpoch {
 }
 
 export const BeginEpoch: MessageFns<BeginEpoch> = {
-  encode(message: BeginEpoch, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BeginEpoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -7739,8 +7737,8 @@ export const BeginEpoch: MessageFns<BeginEpoch> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BeginEpoch {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BeginEpoch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7765,7 +7763,7 @@ export const BeginEpoch: MessageFns<BeginEpoch> = {
               break;
             }
 
-            message.nextIno = reader.uint64();
+            message.nextIno = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -7794,15 +7792,15 @@ function createBaseSetGarbageHold(): SetGarbageHold {
 }
 
 export const SetGarbageHold: MessageFns<SetGarbageHold> = {
-  encode(message: SetGarbageHold, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetGarbageHold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.hold !== undefined) {
       GarbageHold.encode(message.hold, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetGarbageHold {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetGarbageHold {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7840,7 +7838,7 @@ function createBaseGarbageHold(): GarbageHold {
 }
 
 export const GarbageHold: MessageFns<GarbageHold> = {
-  encode(message: GarbageHold, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GarbageHold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.found !== 0) {
       writer.uint32(8).uint64(message.found);
     }
@@ -7850,8 +7848,8 @@ export const GarbageHold: MessageFns<GarbageHold> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GarbageHold {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GarbageHold {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7868,7 +7866,7 @@ export const GarbageHold: MessageFns<GarbageHold> = {
               break;
             }
 
-            message.found = reader.uint64();
+            message.found = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -7876,7 +7874,7 @@ export const GarbageHold: MessageFns<GarbageHold> = {
               break;
             }
 
-            message.releasedUpTo = reader.uint64();
+            message.releasedUpTo = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7897,7 +7895,7 @@ function createBaseClusterStamp(): ClusterStamp {
 }
 
 export const ClusterStamp: MessageFns<ClusterStamp> = {
-  encode(message: ClusterStamp, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClusterStamp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -7919,8 +7917,8 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClusterStamp {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClusterStamp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -7961,7 +7959,7 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -7977,7 +7975,7 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
               break;
             }
 
-            message.firstGuardedIno = reader.uint64();
+            message.firstGuardedIno = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8006,7 +8004,7 @@ function createBaseKnownCluster(): KnownCluster {
 }
 
 export const KnownCluster: MessageFns<KnownCluster> = {
-  encode(message: KnownCluster, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: KnownCluster, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.identity !== "") {
       writer.uint32(10).string(message.identity);
     }
@@ -8031,8 +8029,8 @@ export const KnownCluster: MessageFns<KnownCluster> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): KnownCluster {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): KnownCluster {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8073,7 +8071,7 @@ export const KnownCluster: MessageFns<KnownCluster> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -8097,7 +8095,7 @@ export const KnownCluster: MessageFns<KnownCluster> = {
               break;
             }
 
-            message.firstGuardedIno = reader.uint64();
+            message.firstGuardedIno = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8114,11 +8112,11 @@ export const KnownCluster: MessageFns<KnownCluster> = {
 };
 
 function createBaseRepack(): Repack {
-  return { blockId: EMPTY_BYTES, blockLength: 0, uploadedAt: 0, files: [] };
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, files: [] };
 }
 
 export const Repack: MessageFns<Repack> = {
-  encode(message: Repack, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Repack, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -8134,8 +8132,8 @@ export const Repack: MessageFns<Repack> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Repack {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Repack {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8168,7 +8166,7 @@ export const Repack: MessageFns<Repack> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -8197,7 +8195,7 @@ function createBaseMovedFile(): MovedFile {
 }
 
 export const MovedFile: MessageFns<MovedFile> = {
-  encode(message: MovedFile, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MovedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -8207,8 +8205,8 @@ export const MovedFile: MessageFns<MovedFile> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MovedFile {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MovedFile {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8225,7 +8223,7 @@ export const MovedFile: MessageFns<MovedFile> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -8250,11 +8248,11 @@ export const MovedFile: MessageFns<MovedFile> = {
 };
 
 function createBaseMovePack(): MovePack {
-  return { blockId: EMPTY_BYTES, blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
 }
 
 export const MovePack: MessageFns<MovePack> = {
-  encode(message: MovePack, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MovePack, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -8273,8 +8271,8 @@ export const MovePack: MessageFns<MovePack> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MovePack {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MovePack {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8307,7 +8305,7 @@ export const MovePack: MessageFns<MovePack> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -8340,11 +8338,11 @@ export const MovePack: MessageFns<MovePack> = {
 };
 
 function createBaseMovedRange(): MovedRange {
-  return { blockId: EMPTY_BYTES, blockOffset: 0, length: 0, newOffset: 0 };
+  return { blockId: new Uint8Array(0), blockOffset: 0, length: 0, newOffset: 0 };
 }
 
 export const MovedRange: MessageFns<MovedRange> = {
-  encode(message: MovedRange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MovedRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -8360,8 +8358,8 @@ export const MovedRange: MessageFns<MovedRange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MovedRange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MovedRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8423,12 +8421,12 @@ function createBaseCheckState(): CheckState {
 }
 
 export const CheckState: MessageFns<CheckState> = {
-  encode(_: CheckState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: CheckState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CheckState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8458,7 +8456,7 @@ function createBaseStateVerdict(): StateVerdict {
 }
 
 export const StateVerdict: MessageFns<StateVerdict> = {
-  encode(message: StateVerdict, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: StateVerdict, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -8468,8 +8466,8 @@ export const StateVerdict: MessageFns<StateVerdict> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): StateVerdict {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): StateVerdict {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8486,7 +8484,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -8494,7 +8492,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
               break;
             }
 
-            message.hash = reader.uint64();
+            message.hash = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8511,11 +8509,11 @@ export const StateVerdict: MessageFns<StateVerdict> = {
 };
 
 function createBaseOpenSession(): OpenSession {
-  return { nonce: EMPTY_BYTES, client: "", time: undefined, keyName: undefined };
+  return { nonce: new Uint8Array(0), client: "", time: undefined, keyName: undefined };
 }
 
 export const OpenSession: MessageFns<OpenSession> = {
-  encode(message: OpenSession, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OpenSession, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.nonce.length !== 0) {
       writer.uint32(10).bytes(message.nonce);
     }
@@ -8531,8 +8529,8 @@ export const OpenSession: MessageFns<OpenSession> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OpenSession {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OpenSession {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8594,7 +8592,7 @@ function createBaseDelegate(): Delegate {
 }
 
 export const Delegate: MessageFns<Delegate> = {
-  encode(message: Delegate, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Delegate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -8608,8 +8606,8 @@ export const Delegate: MessageFns<Delegate> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Delegate {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Delegate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8626,12 +8624,12 @@ export const Delegate: MessageFns<Delegate> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -8639,7 +8637,7 @@ export const Delegate: MessageFns<Delegate> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -8665,15 +8663,15 @@ function createBaseRevokeDelegations(): RevokeDelegations {
 }
 
 export const RevokeDelegations: MessageFns<RevokeDelegations> = {
-  encode(message: RevokeDelegations, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RevokeDelegations, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RevokeDelegations {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RevokeDelegations {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8690,7 +8688,7 @@ export const RevokeDelegations: MessageFns<RevokeDelegations> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8711,7 +8709,7 @@ function createBaseExpireSessions(): ExpireSessions {
 }
 
 export const ExpireSessions: MessageFns<ExpireSessions> = {
-  encode(message: ExpireSessions, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ExpireSessions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sessions.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.sessions) {
@@ -8722,8 +8720,8 @@ export const ExpireSessions: MessageFns<ExpireSessions> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ExpireSessions {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireSessions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8737,7 +8735,7 @@ export const ExpireSessions: MessageFns<ExpireSessions> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.sessions.push(reader.uint64());
+              message.sessions.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -8745,7 +8743,7 @@ export const ExpireSessions: MessageFns<ExpireSessions> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.sessions.push(reader.uint64());
+                message.sessions.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -8771,7 +8769,7 @@ function createBaseReapOrphans(): ReapOrphans {
 }
 
 export const ReapOrphans: MessageFns<ReapOrphans> = {
-  encode(message: ReapOrphans, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReapOrphans, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -8785,8 +8783,8 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReapOrphans {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReapOrphans {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8800,7 +8798,7 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -8808,7 +8806,7 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -8838,11 +8836,11 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
 };
 
 function createBaseBlockCopy(): BlockCopy {
-  return { blockId: EMPTY_BYTES, length: 0, uploadedAt: 0 };
+  return { blockId: new Uint8Array(0), length: 0, uploadedAt: 0 };
 }
 
 export const BlockCopy: MessageFns<BlockCopy> = {
-  encode(message: BlockCopy, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockCopy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -8855,8 +8853,8 @@ export const BlockCopy: MessageFns<BlockCopy> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockCopy {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockCopy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8889,7 +8887,7 @@ export const BlockCopy: MessageFns<BlockCopy> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8910,15 +8908,15 @@ function createBaseCondemnBlocks(): CondemnBlocks {
 }
 
 export const CondemnBlocks: MessageFns<CondemnBlocks> = {
-  encode(message: CondemnBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CondemnBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.copies) {
       BlockCopy.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CondemnBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CondemnBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8956,15 +8954,15 @@ function createBaseMarkBlocks(): MarkBlocks {
 }
 
 export const MarkBlocks: MessageFns<MarkBlocks> = {
-  encode(message: MarkBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MarkBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blocks) {
       CondemnedBlock.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MarkBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MarkBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -8998,11 +8996,11 @@ export const MarkBlocks: MessageFns<MarkBlocks> = {
 };
 
 function createBaseCondemnedBlock(): CondemnedBlock {
-  return { blockId: EMPTY_BYTES, condemnedAt: 0 };
+  return { blockId: new Uint8Array(0), condemnedAt: 0 };
 }
 
 export const CondemnedBlock: MessageFns<CondemnedBlock> = {
-  encode(message: CondemnedBlock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CondemnedBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -9012,8 +9010,8 @@ export const CondemnedBlock: MessageFns<CondemnedBlock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CondemnedBlock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CondemnedBlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9038,7 +9036,7 @@ export const CondemnedBlock: MessageFns<CondemnedBlock> = {
               break;
             }
 
-            message.condemnedAt = reader.uint64();
+            message.condemnedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -9059,15 +9057,15 @@ function createBaseDropBlocks(): DropBlocks {
 }
 
 export const DropBlocks: MessageFns<DropBlocks> = {
-  encode(message: DropBlocks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DropBlocks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blocks) {
       MarkedBlock.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DropBlocks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DropBlocks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9101,11 +9099,11 @@ export const DropBlocks: MessageFns<DropBlocks> = {
 };
 
 function createBaseMarkedBlock(): MarkedBlock {
-  return { blockId: EMPTY_BYTES, markedAt: 0 };
+  return { blockId: new Uint8Array(0), markedAt: 0 };
 }
 
 export const MarkedBlock: MessageFns<MarkedBlock> = {
-  encode(message: MarkedBlock, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MarkedBlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -9115,8 +9113,8 @@ export const MarkedBlock: MessageFns<MarkedBlock> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MarkedBlock {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MarkedBlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9141,7 +9139,7 @@ export const MarkedBlock: MessageFns<MarkedBlock> = {
               break;
             }
 
-            message.markedAt = reader.uint64();
+            message.markedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -9162,15 +9160,15 @@ function createBaseRegisterBlockNode(): RegisterBlockNode {
 }
 
 export const RegisterBlockNode: MessageFns<RegisterBlockNode> = {
-  encode(message: RegisterBlockNode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RegisterBlockNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== undefined) {
       BlockNodeInfo.encode(message.node, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RegisterBlockNode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RegisterBlockNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9216,7 +9214,7 @@ function createBaseBlockNodeInfo(): BlockNodeInfo {
 }
 
 export const BlockNodeInfo: MessageFns<BlockNodeInfo> = {
-  encode(message: BlockNodeInfo, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeInfo, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -9241,8 +9239,8 @@ export const BlockNodeInfo: MessageFns<BlockNodeInfo> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeInfo {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeInfo {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9275,7 +9273,7 @@ export const BlockNodeInfo: MessageFns<BlockNodeInfo> = {
               break;
             }
 
-            message.capacityBytes = reader.uint64();
+            message.capacityBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -9283,7 +9281,7 @@ export const BlockNodeInfo: MessageFns<BlockNodeInfo> = {
               break;
             }
 
-            message.usedBytes = reader.uint64();
+            message.usedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -9299,7 +9297,7 @@ export const BlockNodeInfo: MessageFns<BlockNodeInfo> = {
               break;
             }
 
-            message.availableBytes = reader.uint64();
+            message.availableBytes = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -9328,7 +9326,7 @@ function createBaseSetBlockNodeMode(): SetBlockNodeMode {
 }
 
 export const SetBlockNodeMode: MessageFns<SetBlockNodeMode> = {
-  encode(message: SetBlockNodeMode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetBlockNodeMode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -9338,8 +9336,8 @@ export const SetBlockNodeMode: MessageFns<SetBlockNodeMode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetBlockNodeMode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetBlockNodeMode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9385,7 +9383,7 @@ function createBaseDrainProgress(): DrainProgress {
 }
 
 export const DrainProgress: MessageFns<DrainProgress> = {
-  encode(message: DrainProgress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DrainProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blocksLeft !== 0) {
       writer.uint32(8).uint64(message.blocksLeft);
     }
@@ -9398,8 +9396,8 @@ export const DrainProgress: MessageFns<DrainProgress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DrainProgress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DrainProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9416,7 +9414,7 @@ export const DrainProgress: MessageFns<DrainProgress> = {
               break;
             }
 
-            message.blocksLeft = reader.uint64();
+            message.blocksLeft = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -9424,7 +9422,7 @@ export const DrainProgress: MessageFns<DrainProgress> = {
               break;
             }
 
-            message.bytesLeft = reader.uint64();
+            message.bytesLeft = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -9468,7 +9466,7 @@ function createBaseClientRights(): ClientRights {
 }
 
 export const ClientRights: MessageFns<ClientRights> = {
-  encode(message: ClientRights, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientRights, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -9514,8 +9512,8 @@ export const ClientRights: MessageFns<ClientRights> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientRights {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientRights {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9657,7 +9655,7 @@ function createBaseChangeRights(): ChangeRights {
 }
 
 export const ChangeRights: MessageFns<ChangeRights> = {
-  encode(message: ChangeRights, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeRights, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.seen !== undefined) {
       ClientRights.encode(message.seen, writer.uint32(10).fork()).join();
     }
@@ -9667,8 +9665,8 @@ export const ChangeRights: MessageFns<ChangeRights> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeRights {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRights {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9714,7 +9712,7 @@ function createBaseGroups(): Groups {
 }
 
 export const Groups: MessageFns<Groups> = {
-  encode(message: Groups, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Groups, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.all.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.all) {
@@ -9725,8 +9723,8 @@ export const Groups: MessageFns<Groups> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Groups {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Groups {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9774,15 +9772,15 @@ function createBaseCredentials(): Credentials {
 }
 
 export const Credentials: MessageFns<Credentials> = {
-  encode(message: Credentials, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Credentials, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.all) {
       Credential.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Credentials {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Credentials {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9820,7 +9818,7 @@ function createBaseCredential(): Credential {
 }
 
 export const Credential: MessageFns<Credential> = {
-  encode(message: Credential, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Credential, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.keyId !== "") {
       writer.uint32(10).string(message.keyId);
     }
@@ -9836,8 +9834,8 @@ export const Credential: MessageFns<Credential> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Credential {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Credential {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9899,7 +9897,7 @@ function createBaseChangeCredentials(): ChangeCredentials {
 }
 
 export const ChangeCredentials: MessageFns<ChangeCredentials> = {
-  encode(message: ChangeCredentials, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeCredentials, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -9917,8 +9915,8 @@ export const ChangeCredentials: MessageFns<ChangeCredentials> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeCredentials {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeCredentials {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -9982,14 +9980,14 @@ function createBaseSharedLink(): SharedLink {
     keyId: "",
     ino: 0,
     isDirectory: false,
-    path: EMPTY_BYTES,
+    path: new Uint8Array(0),
     createdSec: 0,
     expiresSec: 0,
   };
 }
 
 export const SharedLink: MessageFns<SharedLink> = {
-  encode(message: SharedLink, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SharedLink, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -10017,8 +10015,8 @@ export const SharedLink: MessageFns<SharedLink> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SharedLink {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SharedLink {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10059,7 +10057,7 @@ export const SharedLink: MessageFns<SharedLink> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -10083,7 +10081,7 @@ export const SharedLink: MessageFns<SharedLink> = {
               break;
             }
 
-            message.createdSec = reader.uint64();
+            message.createdSec = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -10091,7 +10089,7 @@ export const SharedLink: MessageFns<SharedLink> = {
               break;
             }
 
-            message.expiresSec = reader.uint64();
+            message.expiresSec = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -10112,15 +10110,15 @@ function createBaseSharedLinkList(): SharedLinkList {
 }
 
 export const SharedLinkList: MessageFns<SharedLinkList> = {
-  encode(message: SharedLinkList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SharedLinkList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.links) {
       SharedLink.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SharedLinkList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SharedLinkList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10158,7 +10156,7 @@ function createBaseChangeLinks(): ChangeLinks {
 }
 
 export const ChangeLinks: MessageFns<ChangeLinks> = {
-  encode(message: ChangeLinks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.nowSec !== 0) {
       writer.uint32(8).uint64(message.nowSec);
     }
@@ -10171,8 +10169,8 @@ export const ChangeLinks: MessageFns<ChangeLinks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeLinks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeLinks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10189,7 +10187,7 @@ export const ChangeLinks: MessageFns<ChangeLinks> = {
               break;
             }
 
-            message.nowSec = reader.uint64();
+            message.nowSec = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -10226,7 +10224,7 @@ function createBaseSubtree(): Subtree {
 }
 
 export const Subtree: MessageFns<Subtree> = {
-  encode(message: Subtree, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Subtree, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -10236,8 +10234,8 @@ export const Subtree: MessageFns<Subtree> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Subtree {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Subtree {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10254,7 +10252,7 @@ export const Subtree: MessageFns<Subtree> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -10283,7 +10281,7 @@ function createBaseOwner(): Owner {
 }
 
 export const Owner: MessageFns<Owner> = {
-  encode(message: Owner, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Owner, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== 0) {
       writer.uint32(8).uint32(message.uid);
     }
@@ -10293,8 +10291,8 @@ export const Owner: MessageFns<Owner> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Owner {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Owner {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10340,7 +10338,7 @@ function createBaseClientList(): ClientList {
 }
 
 export const ClientList: MessageFns<ClientList> = {
-  encode(message: ClientList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClientList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clients) {
       ClientRights.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -10350,8 +10348,8 @@ export const ClientList: MessageFns<ClientList> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClientList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10376,7 +10374,7 @@ export const ClientList: MessageFns<ClientList> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -10407,7 +10405,7 @@ function createBaseInvitation(): Invitation {
 }
 
 export const Invitation: MessageFns<Invitation> = {
-  encode(message: Invitation, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Invitation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -10438,8 +10436,8 @@ export const Invitation: MessageFns<Invitation> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Invitation {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Invitation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10480,7 +10478,7 @@ export const Invitation: MessageFns<Invitation> = {
               break;
             }
 
-            message.expiresSec = reader.uint64();
+            message.expiresSec = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -10488,7 +10486,7 @@ export const Invitation: MessageFns<Invitation> = {
               break;
             }
 
-            message.createdSec = reader.uint64();
+            message.createdSec = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -10542,7 +10540,7 @@ function createBaseInvitedClient(): InvitedClient {
     readOnly: false,
     squash: undefined,
     subtree: undefined,
-    sealedContentKey: EMPTY_BYTES,
+    sealedContentKey: new Uint8Array(0),
     joins: undefined,
     groups: undefined,
     account: undefined,
@@ -10552,7 +10550,7 @@ function createBaseInvitedClient(): InvitedClient {
 }
 
 export const InvitedClient: MessageFns<InvitedClient> = {
-  encode(message: InvitedClient, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InvitedClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -10586,8 +10584,8 @@ export const InvitedClient: MessageFns<InvitedClient> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InvitedClient {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InvitedClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10697,7 +10695,7 @@ function createBaseInvitationUse(): InvitationUse {
 }
 
 export const InvitationUse: MessageFns<InvitationUse> = {
-  encode(message: InvitationUse, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InvitationUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -10710,8 +10708,8 @@ export const InvitationUse: MessageFns<InvitationUse> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InvitationUse {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InvitationUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10765,15 +10763,15 @@ function createBaseInvitationList(): InvitationList {
 }
 
 export const InvitationList: MessageFns<InvitationList> = {
-  encode(message: InvitationList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InvitationList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.invitations) {
       Invitation.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InvitationList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InvitationList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10811,7 +10809,7 @@ function createBaseChangeInvitations(): ChangeInvitations {
 }
 
 export const ChangeInvitations: MessageFns<ChangeInvitations> = {
-  encode(message: ChangeInvitations, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeInvitations, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -10832,8 +10830,8 @@ export const ChangeInvitations: MessageFns<ChangeInvitations> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeInvitations {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeInvitations {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10903,7 +10901,7 @@ function createBaseRedemption(): Redemption {
 }
 
 export const Redemption: MessageFns<Redemption> = {
-  encode(message: Redemption, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Redemption, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -10916,8 +10914,8 @@ export const Redemption: MessageFns<Redemption> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Redemption {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Redemption {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -10971,7 +10969,7 @@ function createBaseSetVotersGoal(): SetVotersGoal {
 }
 
 export const SetVotersGoal: MessageFns<SetVotersGoal> = {
-  encode(message: SetVotersGoal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetVotersGoal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.goal !== 0) {
       writer.uint32(8).uint32(message.goal);
     }
@@ -10981,8 +10979,8 @@ export const SetVotersGoal: MessageFns<SetVotersGoal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetVotersGoal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetVotersGoal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -11028,15 +11026,15 @@ function createBaseSetClient(): SetClient {
 }
 
 export const SetClient: MessageFns<SetClient> = {
-  encode(message: SetClient, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SetClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.client !== undefined) {
       ClientRights.encode(message.client, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SetClient {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SetClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -11074,15 +11072,15 @@ function createBaseRemoveClient(): RemoveClient {
 }
 
 export const RemoveClient: MessageFns<RemoveClient> = {
-  encode(message: RemoveClient, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveClient {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -11130,7 +11128,7 @@ function createBaseInitCluster(): InitCluster {
 }
 
 export const InitCluster: MessageFns<InitCluster> = {
-  encode(message: InitCluster, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: InitCluster, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -11161,8 +11159,8 @@ export const InitCluster: MessageFns<InitCluster> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): InitCluster {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): InitCluster {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -11259,7 +11257,18 @@ export const InitCluster: MessageFns<InitCluster> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

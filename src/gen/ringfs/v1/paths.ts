@@ -5,8 +5,7 @@
 // source: ringfs/v1/paths.proto
 
 /* eslint-disable */
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NoteRestored, SettingKind } from "./namespace.ts";
 
 export interface PathSettingsRequest {
@@ -93,7 +92,7 @@ function createBasePathSettingsRequest(): PathSettingsRequest {
 }
 
 export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
-  encode(message: PathSettingsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PathSettingsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.question?.$case) {
       case "find":
         FindSettings.encode(message.question.value, writer.uint32(10).fork()).join();
@@ -114,8 +113,8 @@ export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PathSettingsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PathSettingsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -185,7 +184,7 @@ function createBasePathSettingsReply(): PathSettingsReply {
 }
 
 export const PathSettingsReply: MessageFns<PathSettingsReply> = {
-  encode(message: PathSettingsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PathSettingsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -202,8 +201,8 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PathSettingsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PathSettingsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -217,7 +216,7 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -225,7 +224,7 @@ export const PathSettingsReply: MessageFns<PathSettingsReply> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -267,7 +266,7 @@ function createBaseQuotaRoom(): QuotaRoom {
 }
 
 export const QuotaRoom: MessageFns<QuotaRoom> = {
-  encode(message: QuotaRoom, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: QuotaRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -277,8 +276,8 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): QuotaRoom {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaRoom {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -295,7 +294,7 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -303,7 +302,7 @@ export const QuotaRoom: MessageFns<QuotaRoom> = {
               break;
             }
 
-            message.freeBytes = reader.uint64();
+            message.freeBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -324,15 +323,15 @@ function createBaseFindSettings(): FindSettings {
 }
 
 export const FindSettings: MessageFns<FindSettings> = {
-  encode(message: FindSettings, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FindSettings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FindSettings {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FindSettings {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -349,7 +348,7 @@ export const FindSettings: MessageFns<FindSettings> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -370,7 +369,7 @@ function createBaseMountedDirectories(): MountedDirectories {
 }
 
 export const MountedDirectories: MessageFns<MountedDirectories> = {
-  encode(message: MountedDirectories, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: MountedDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -381,8 +380,8 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): MountedDirectories {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): MountedDirectories {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -396,7 +395,7 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -404,7 +403,7 @@ export const MountedDirectories: MessageFns<MountedDirectories> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -430,7 +429,7 @@ function createBasePlanReplacement(): PlanReplacement {
 }
 
 export const PlanReplacement: MessageFns<PlanReplacement> = {
-  encode(message: PlanReplacement, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PlanReplacement, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.present !== 0) {
       writer.uint32(8).uint64(message.present);
     }
@@ -440,8 +439,8 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PlanReplacement {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PlanReplacement {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -458,7 +457,7 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
               break;
             }
 
-            message.present = reader.uint64();
+            message.present = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -466,7 +465,7 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
               break;
             }
 
-            message.copy = reader.uint64();
+            message.copy = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -496,7 +495,7 @@ function createBaseHandOver(): HandOver {
 }
 
 export const HandOver: MessageFns<HandOver> = {
-  encode(message: HandOver, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HandOver, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.top !== 0) {
       writer.uint32(8).uint64(message.top);
     }
@@ -524,8 +523,8 @@ export const HandOver: MessageFns<HandOver> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HandOver {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HandOver {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -542,7 +541,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.top = reader.uint64();
+            message.top = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -550,7 +549,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.original = reader.uint64();
+            message.original = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -558,7 +557,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -566,7 +565,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.aside = reader.uint64();
+            message.aside = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -590,7 +589,7 @@ export const HandOver: MessageFns<HandOver> = {
               break;
             }
 
-            message.staging = reader.uint64();
+            message.staging = longToNumber(reader.uint64());
             continue;
           }
           case 130: {
@@ -619,7 +618,7 @@ function createBaseHandedSetting(): HandedSetting {
 }
 
 export const HandedSetting: MessageFns<HandedSetting> = {
-  encode(message: HandedSetting, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HandedSetting, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -635,8 +634,8 @@ export const HandedSetting: MessageFns<HandedSetting> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HandedSetting {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HandedSetting {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -693,7 +692,18 @@ export const HandedSetting: MessageFns<HandedSetting> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,9 +5,7 @@
 // source: ringfs/v1/raft.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 export const EntryType = { UNSPECIFIED: 0, NORMAL: 1, CONF_CHANGE: 2 } as const;
 
@@ -259,11 +257,11 @@ export interface SnapshotDone {
 }
 
 function createBaseRaftEntry(): RaftEntry {
-  return { term: 0, index: 0, type: 0, data: EMPTY_BYTES };
+  return { term: 0, index: 0, type: 0, data: new Uint8Array(0) };
 }
 
 export const RaftEntry: MessageFns<RaftEntry> = {
-  encode(message: RaftEntry, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.term !== 0) {
       writer.uint32(8).uint64(message.term);
     }
@@ -279,8 +277,8 @@ export const RaftEntry: MessageFns<RaftEntry> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftEntry {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -297,7 +295,7 @@ export const RaftEntry: MessageFns<RaftEntry> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -305,7 +303,7 @@ export const RaftEntry: MessageFns<RaftEntry> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -350,7 +348,7 @@ function createBaseRaftConfState(): RaftConfState {
 }
 
 export const RaftConfState: MessageFns<RaftConfState> = {
-  encode(message: RaftConfState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftConfState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.voters) {
       writer.uint32(10).string(v!);
     }
@@ -375,8 +373,8 @@ export const RaftConfState: MessageFns<RaftConfState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftConfState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftConfState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -462,7 +460,7 @@ function createBaseRaftMemberAddress(): RaftMemberAddress {
 }
 
 export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
-  encode(message: RaftMemberAddress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftMemberAddress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -475,8 +473,8 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftMemberAddress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftMemberAddress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -509,7 +507,7 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
               break;
             }
 
-            message.admittedAt = reader.uint64();
+            message.admittedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -530,7 +528,7 @@ function createBaseRaftAdmission(): RaftAdmission {
 }
 
 export const RaftAdmission: MessageFns<RaftAdmission> = {
-  encode(message: RaftAdmission, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftAdmission, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.admittedAt !== 0) {
       writer.uint32(8).uint64(message.admittedAt);
     }
@@ -546,8 +544,8 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftAdmission {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftAdmission {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -564,7 +562,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.admittedAt = reader.uint64();
+            message.admittedAt = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -572,7 +570,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -580,7 +578,7 @@ export const RaftAdmission: MessageFns<RaftAdmission> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -609,7 +607,7 @@ function createBaseRaftSnapshotMeta(): RaftSnapshotMeta {
 }
 
 export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
-  encode(message: RaftSnapshotMeta, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftSnapshotMeta, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -625,8 +623,8 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftSnapshotMeta {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftSnapshotMeta {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -643,7 +641,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -651,7 +649,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -667,7 +665,7 @@ export const RaftSnapshotMeta: MessageFns<RaftSnapshotMeta> = {
               break;
             }
 
-            message.stateHash = reader.uint64();
+            message.stateHash = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -688,7 +686,7 @@ function createBaseRaftStateHash(): RaftStateHash {
 }
 
 export const RaftStateHash: MessageFns<RaftStateHash> = {
-  encode(message: RaftStateHash, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftStateHash, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -698,8 +696,8 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftStateHash {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftStateHash {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -716,7 +714,7 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -724,7 +722,7 @@ export const RaftStateHash: MessageFns<RaftStateHash> = {
               break;
             }
 
-            message.hash = reader.uint64();
+            message.hash = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -766,7 +764,7 @@ function createBaseRaftMessage(): RaftMessage {
 }
 
 export const RaftMessage: MessageFns<RaftMessage> = {
-  encode(message: RaftMessage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.type !== 0) {
       writer.uint32(8).int32(message.type);
     }
@@ -830,8 +828,8 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftMessage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -872,7 +870,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -880,7 +878,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.logTerm = reader.uint64();
+            message.logTerm = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -888,7 +886,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -896,7 +894,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.commit = reader.uint64();
+            message.commit = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -920,7 +918,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.rejectHint = reader.uint64();
+            message.rejectHint = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -928,7 +926,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.rejectHintTerm = reader.uint64();
+            message.rejectHintTerm = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -944,7 +942,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.context = reader.uint64();
+            message.context = longToNumber(reader.uint64());
             continue;
           }
           case 15: {
@@ -992,7 +990,7 @@ export const RaftMessage: MessageFns<RaftMessage> = {
               break;
             }
 
-            message.admittedAt = reader.uint64();
+            message.admittedAt = longToNumber(reader.uint64());
             continue;
           }
           case 26: {
@@ -1021,7 +1019,7 @@ function createBaseRaftRoom(): RaftRoom {
 }
 
 export const RaftRoom: MessageFns<RaftRoom> = {
-  encode(message: RaftRoom, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftRoom, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.bytes !== 0) {
       writer.uint32(8).sint64(message.bytes);
     }
@@ -1034,8 +1032,8 @@ export const RaftRoom: MessageFns<RaftRoom> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftRoom {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftRoom {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1052,7 +1050,7 @@ export const RaftRoom: MessageFns<RaftRoom> = {
               break;
             }
 
-            message.bytes = reader.sint64();
+            message.bytes = longToNumber(reader.sint64());
             continue;
           }
           case 2: {
@@ -1060,7 +1058,7 @@ export const RaftRoom: MessageFns<RaftRoom> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1096,7 +1094,7 @@ function createBaseRaftSender(): RaftSender {
 }
 
 export const RaftSender: MessageFns<RaftSender> = {
-  encode(message: RaftSender, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftSender, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.levelMax !== 0) {
       writer.uint32(8).uint32(message.levelMax);
     }
@@ -1118,8 +1116,8 @@ export const RaftSender: MessageFns<RaftSender> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftSender {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftSender {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1160,7 +1158,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.epochIndex = reader.uint64();
+            message.epochIndex = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1168,7 +1166,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.loadedIndex = reader.uint64();
+            message.loadedIndex = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -1176,7 +1174,7 @@ export const RaftSender: MessageFns<RaftSender> = {
               break;
             }
 
-            message.admittedThrough = reader.uint64();
+            message.admittedThrough = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1197,15 +1195,15 @@ function createBaseRaftSilence(): RaftSilence {
 }
 
 export const RaftSilence: MessageFns<RaftSilence> = {
-  encode(message: RaftSilence, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftSilence, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.sessions) {
       RaftSilentSession.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftSilence {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftSilence {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1243,7 +1241,7 @@ function createBaseRaftSilentSession(): RaftSilentSession {
 }
 
 export const RaftSilentSession: MessageFns<RaftSilentSession> = {
-  encode(message: RaftSilentSession, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftSilentSession, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1253,8 +1251,8 @@ export const RaftSilentSession: MessageFns<RaftSilentSession> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftSilentSession {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftSilentSession {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1271,7 +1269,7 @@ export const RaftSilentSession: MessageFns<RaftSilentSession> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1300,7 +1298,7 @@ function createBaseRaftEnvelope(): RaftEnvelope {
 }
 
 export const RaftEnvelope: MessageFns<RaftEnvelope> = {
-  encode(message: RaftEnvelope, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftEnvelope, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1319,8 +1317,8 @@ export const RaftEnvelope: MessageFns<RaftEnvelope> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftEnvelope {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftEnvelope {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1390,7 +1388,7 @@ function createBaseRaftAuditProgress(): RaftAuditProgress {
 }
 
 export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
-  encode(message: RaftAuditProgress, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RaftAuditProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -1406,8 +1404,8 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftAuditProgress {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftAuditProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1424,7 +1422,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1440,7 +1438,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.hash = reader.uint64();
+            message.hash = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1448,7 +1446,7 @@ export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
               break;
             }
 
-            message.endedMs = reader.uint64();
+            message.endedMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1469,12 +1467,12 @@ function createBaseRaftAck(): RaftAck {
 }
 
 export const RaftAck: MessageFns<RaftAck> = {
-  encode(_: RaftAck, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: RaftAck, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RaftAck {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftAck {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1504,7 +1502,7 @@ function createBaseSnapshotPart(): SnapshotPart {
 }
 
 export const SnapshotPart: MessageFns<SnapshotPart> = {
-  encode(message: SnapshotPart, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotPart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "header":
         SnapshotHeader.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -1519,8 +1517,8 @@ export const SnapshotPart: MessageFns<SnapshotPart> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotPart {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotPart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1574,7 +1572,7 @@ function createBaseSnapshotHeader(): SnapshotHeader {
 }
 
 export const SnapshotHeader: MessageFns<SnapshotHeader> = {
-  encode(message: SnapshotHeader, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotHeader, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -1596,8 +1594,8 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotHeader {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotHeader {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1630,7 +1628,7 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
               break;
             }
 
-            message.term = reader.uint64();
+            message.term = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1675,7 +1673,7 @@ function createBaseSnapshotRows(): SnapshotRows {
 }
 
 export const SnapshotRows: MessageFns<SnapshotRows> = {
-  encode(message: SnapshotRows, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotRows, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.keys) {
       writer.uint32(10).bytes(v!);
     }
@@ -1685,8 +1683,8 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotRows {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotRows {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1728,11 +1726,11 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
 };
 
 function createBaseSnapshotTrailer(): SnapshotTrailer {
-  return { rows: 0, sha256: EMPTY_BYTES };
+  return { rows: 0, sha256: new Uint8Array(0) };
 }
 
 export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
-  encode(message: SnapshotTrailer, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotTrailer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.rows !== 0) {
       writer.uint32(8).uint64(message.rows);
     }
@@ -1742,8 +1740,8 @@ export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotTrailer {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotTrailer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1760,7 +1758,7 @@ export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
               break;
             }
 
-            message.rows = reader.uint64();
+            message.rows = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1789,7 +1787,7 @@ function createBaseSnapshotDone(): SnapshotDone {
 }
 
 export const SnapshotDone: MessageFns<SnapshotDone> = {
-  encode(message: SnapshotDone, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SnapshotDone, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ok !== false) {
       writer.uint32(8).bool(message.ok);
     }
@@ -1799,8 +1797,8 @@ export const SnapshotDone: MessageFns<SnapshotDone> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SnapshotDone {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotDone {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1841,7 +1839,18 @@ export const SnapshotDone: MessageFns<SnapshotDone> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

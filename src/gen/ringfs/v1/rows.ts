@@ -5,9 +5,7 @@
 // source: ringfs/v1/rows.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   BlockNodeInfo,
   BlockNodeMode,
@@ -337,7 +335,7 @@ function createBaseClusterRow(): ClusterRow {
 }
 
 export const ClusterRow: MessageFns<ClusterRow> = {
-  encode(message: ClusterRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ClusterRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -374,8 +372,8 @@ export const ClusterRow: MessageFns<ClusterRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ClusterRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ClusterRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -424,7 +422,7 @@ export const ClusterRow: MessageFns<ClusterRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -472,7 +470,7 @@ export const ClusterRow: MessageFns<ClusterRow> = {
               break;
             }
 
-            message.firstGuardedIno = reader.uint64();
+            message.firstGuardedIno = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -493,7 +491,7 @@ function createBaseEpoch(): Epoch {
 }
 
 export const Epoch: MessageFns<Epoch> = {
-  encode(message: Epoch, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Epoch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== "") {
       writer.uint32(10).string(message.id);
     }
@@ -503,8 +501,8 @@ export const Epoch: MessageFns<Epoch> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Epoch {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Epoch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -529,7 +527,7 @@ export const Epoch: MessageFns<Epoch> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -550,7 +548,7 @@ function createBaseCountersRow(): CountersRow {
 }
 
 export const CountersRow: MessageFns<CountersRow> = {
-  encode(message: CountersRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CountersRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.nextIno !== 0) {
       writer.uint32(8).uint64(message.nextIno);
     }
@@ -572,8 +570,8 @@ export const CountersRow: MessageFns<CountersRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CountersRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CountersRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -590,7 +588,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.nextIno = reader.uint64();
+            message.nextIno = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -598,7 +596,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.inodes = reader.uint64();
+            message.inodes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -606,7 +604,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.allocatedBytes = reader.uint64();
+            message.allocatedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -614,7 +612,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -622,7 +620,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.blockBytes = reader.uint64();
+            message.blockBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -630,7 +628,7 @@ export const CountersRow: MessageFns<CountersRow> = {
               break;
             }
 
-            message.reservedBytes = reader.uint64();
+            message.reservedBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -651,7 +649,7 @@ function createBaseXattrNamesRow(): XattrNamesRow {
 }
 
 export const XattrNamesRow: MessageFns<XattrNamesRow> = {
-  encode(message: XattrNamesRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: XattrNamesRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -661,8 +659,8 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): XattrNamesRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): XattrNamesRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -687,7 +685,7 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -704,11 +702,11 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
 };
 
 function createBaseXattrRow(): XattrRow {
-  return { value: EMPTY_BYTES, version: 0 };
+  return { value: new Uint8Array(0), version: 0 };
 }
 
 export const XattrRow: MessageFns<XattrRow> = {
-  encode(message: XattrRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: XattrRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.value.length !== 0) {
       writer.uint32(10).bytes(message.value);
     }
@@ -718,8 +716,8 @@ export const XattrRow: MessageFns<XattrRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): XattrRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): XattrRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -744,7 +742,7 @@ export const XattrRow: MessageFns<XattrRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -761,11 +759,11 @@ export const XattrRow: MessageFns<XattrRow> = {
 };
 
 function createBaseBitmapRow(): BitmapRow {
-  return { bits: EMPTY_BYTES, version: 0 };
+  return { bits: new Uint8Array(0), version: 0 };
 }
 
 export const BitmapRow: MessageFns<BitmapRow> = {
-  encode(message: BitmapRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BitmapRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.bits.length !== 0) {
       writer.uint32(10).bytes(message.bits);
     }
@@ -775,8 +773,8 @@ export const BitmapRow: MessageFns<BitmapRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BitmapRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BitmapRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -801,7 +799,7 @@ export const BitmapRow: MessageFns<BitmapRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -831,7 +829,7 @@ function createBaseBlockRow(): BlockRow {
 }
 
 export const BlockRow: MessageFns<BlockRow> = {
-  encode(message: BlockRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.refs !== 0) {
       writer.uint32(8).uint64(message.refs);
     }
@@ -859,8 +857,8 @@ export const BlockRow: MessageFns<BlockRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -877,7 +875,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.refs = reader.uint64();
+            message.refs = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -893,7 +891,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.condemnedAt = reader.uint64();
+            message.condemnedAt = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -901,7 +899,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -909,7 +907,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.fence = reader.uint64();
+            message.fence = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -925,7 +923,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.born = reader.uint64();
+            message.born = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -933,7 +931,7 @@ export const BlockRow: MessageFns<BlockRow> = {
               break;
             }
 
-            message.holds = reader.uint64();
+            message.holds = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -954,7 +952,7 @@ function createBasePackUse(): PackUse {
 }
 
 export const PackUse: MessageFns<PackUse> = {
-  encode(message: PackUse, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PackUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.usedBytes !== 0) {
       writer.uint32(8).uint64(message.usedBytes);
     }
@@ -971,8 +969,8 @@ export const PackUse: MessageFns<PackUse> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PackUse {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PackUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -989,12 +987,12 @@ export const PackUse: MessageFns<PackUse> = {
               break;
             }
 
-            message.usedBytes = reader.uint64();
+            message.usedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
             if (tag === 16) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1002,7 +1000,7 @@ export const PackUse: MessageFns<PackUse> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1036,15 +1034,15 @@ function createBaseSparsePackRow(): SparsePackRow {
 }
 
 export const SparsePackRow: MessageFns<SparsePackRow> = {
-  encode(message: SparsePackRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SparsePackRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.version !== 0) {
       writer.uint32(8).uint64(message.version);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SparsePackRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SparsePackRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1061,7 +1059,7 @@ export const SparsePackRow: MessageFns<SparsePackRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1082,7 +1080,7 @@ function createBaseCondemnedRow(): CondemnedRow {
 }
 
 export const CondemnedRow: MessageFns<CondemnedRow> = {
-  encode(message: CondemnedRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CondemnedRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.length !== 0) {
       writer.uint32(8).uint32(message.length);
     }
@@ -1092,8 +1090,8 @@ export const CondemnedRow: MessageFns<CondemnedRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CondemnedRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CondemnedRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1118,7 +1116,7 @@ export const CondemnedRow: MessageFns<CondemnedRow> = {
               break;
             }
 
-            message.markedAt = reader.uint64();
+            message.markedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1139,7 +1137,7 @@ function createBaseReclaimRow(): ReclaimRow {
 }
 
 export const ReclaimRow: MessageFns<ReclaimRow> = {
-  encode(message: ReclaimRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReclaimRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.floor !== 0) {
       writer.uint32(8).uint64(message.floor);
     }
@@ -1155,8 +1153,8 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReclaimRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReclaimRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1173,7 +1171,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.floor = reader.uint64();
+            message.floor = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1181,7 +1179,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.droppedBlocks = reader.uint64();
+            message.droppedBlocks = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1189,7 +1187,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.droppedBytes = reader.uint64();
+            message.droppedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1197,7 +1195,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1216,7 +1214,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
 function createBaseSessionRow(): SessionRow {
   return {
     client: "",
-    nonce: EMPTY_BYTES,
+    nonce: new Uint8Array(0),
     opened: undefined,
     ackedBelow: 0,
     nextSequence: 0,
@@ -1227,7 +1225,7 @@ function createBaseSessionRow(): SessionRow {
 }
 
 export const SessionRow: MessageFns<SessionRow> = {
-  encode(message: SessionRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.client !== "") {
       writer.uint32(10).string(message.client);
     }
@@ -1255,8 +1253,8 @@ export const SessionRow: MessageFns<SessionRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1297,7 +1295,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.ackedBelow = reader.uint64();
+            message.ackedBelow = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1305,7 +1303,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.nextSequence = reader.uint64();
+            message.nextSequence = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -1313,7 +1311,7 @@ export const SessionRow: MessageFns<SessionRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -1350,15 +1348,15 @@ function createBaseNonceRow(): NonceRow {
 }
 
 export const NonceRow: MessageFns<NonceRow> = {
-  encode(message: NonceRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: NonceRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): NonceRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): NonceRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1375,7 +1373,7 @@ export const NonceRow: MessageFns<NonceRow> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1396,7 +1394,7 @@ function createBaseOrphanRow(): OrphanRow {
 }
 
 export const OrphanRow: MessageFns<OrphanRow> = {
-  encode(message: OrphanRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OrphanRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.type !== 0) {
       writer.uint32(8).uint32(message.type);
     }
@@ -1409,8 +1407,8 @@ export const OrphanRow: MessageFns<OrphanRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OrphanRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OrphanRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1435,7 +1433,7 @@ export const OrphanRow: MessageFns<OrphanRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1464,7 +1462,7 @@ function createBaseBlockNodeRow(): BlockNodeRow {
 }
 
 export const BlockNodeRow: MessageFns<BlockNodeRow> = {
-  encode(message: BlockNodeRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockNodeRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== undefined) {
       BlockNodeInfo.encode(message.node, writer.uint32(10).fork()).join();
     }
@@ -1480,8 +1478,8 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockNodeRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockNodeRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1506,7 +1504,7 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1522,7 +1520,7 @@ export const BlockNodeRow: MessageFns<BlockNodeRow> = {
               break;
             }
 
-            message.placedAt = reader.uint64();
+            message.placedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1543,7 +1541,7 @@ function createBaseLockRow(): LockRow {
 }
 
 export const LockRow: MessageFns<LockRow> = {
-  encode(message: LockRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.held) {
       LockEntry.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1556,8 +1554,8 @@ export const LockRow: MessageFns<LockRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1590,7 +1588,7 @@ export const LockRow: MessageFns<LockRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1611,7 +1609,7 @@ function createBaseLockEntry(): LockEntry {
 }
 
 export const LockEntry: MessageFns<LockEntry> = {
-  encode(message: LockEntry, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1636,8 +1634,8 @@ export const LockEntry: MessageFns<LockEntry> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockEntry {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1654,7 +1652,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1662,7 +1660,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.owner = reader.uint64();
+            message.owner = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1702,7 +1700,7 @@ export const LockEntry: MessageFns<LockEntry> = {
               break;
             }
 
-            message.ticket = reader.uint64();
+            message.ticket = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1723,7 +1721,7 @@ function createBaseLockedInodesRow(): LockedInodesRow {
 }
 
 export const LockedInodesRow: MessageFns<LockedInodesRow> = {
-  encode(message: LockedInodesRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockedInodesRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -1734,8 +1732,8 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockedInodesRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockedInodesRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1749,7 +1747,7 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1757,7 +1755,7 @@ export const LockedInodesRow: MessageFns<LockedInodesRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1783,7 +1781,7 @@ function createBaseLockWaiterRow(): LockWaiterRow {
 }
 
 export const LockWaiterRow: MessageFns<LockWaiterRow> = {
-  encode(message: LockWaiterRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LockWaiterRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -1794,8 +1792,8 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LockWaiterRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LockWaiterRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1809,7 +1807,7 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1817,7 +1815,7 @@ export const LockWaiterRow: MessageFns<LockWaiterRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1843,7 +1841,7 @@ function createBaseDelegationRow(): DelegationRow {
 }
 
 export const DelegationRow: MessageFns<DelegationRow> = {
-  encode(message: DelegationRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DelegationRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.session !== 0) {
       writer.uint32(8).uint64(message.session);
     }
@@ -1853,8 +1851,8 @@ export const DelegationRow: MessageFns<DelegationRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DelegationRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DelegationRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1871,7 +1869,7 @@ export const DelegationRow: MessageFns<DelegationRow> = {
               break;
             }
 
-            message.session = reader.uint64();
+            message.session = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1879,7 +1877,7 @@ export const DelegationRow: MessageFns<DelegationRow> = {
               break;
             }
 
-            message.epoch = reader.uint64();
+            message.epoch = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1900,7 +1898,7 @@ function createBaseSessionGrantsRow(): SessionGrantsRow {
 }
 
 export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
-  encode(message: SessionGrantsRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SessionGrantsRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.delegated.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.delegated) {
@@ -1914,8 +1912,8 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SessionGrantsRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SessionGrantsRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1929,7 +1927,7 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.delegated.push(reader.uint64());
+              message.delegated.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1937,7 +1935,7 @@ export const SessionGrantsRow: MessageFns<SessionGrantsRow> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.delegated.push(reader.uint64());
+                message.delegated.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1983,7 +1981,7 @@ function createBaseHistoryRow(): HistoryRow {
 }
 
 export const HistoryRow: MessageFns<HistoryRow> = {
-  encode(message: HistoryRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HistoryRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.lastMoment !== 0) {
       writer.uint32(8).uint64(message.lastMoment);
     }
@@ -2020,8 +2018,8 @@ export const HistoryRow: MessageFns<HistoryRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HistoryRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2038,7 +2036,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.lastMoment = reader.uint64();
+            message.lastMoment = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2062,7 +2060,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.pastRows = reader.uint64();
+            message.pastRows = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -2070,7 +2068,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.heldBytes = reader.uint64();
+            message.heldBytes = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -2078,7 +2076,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.version = reader.uint64();
+            message.version = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -2094,7 +2092,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.moments = reader.uint64();
+            message.moments = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -2110,7 +2108,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.orderedFrom = reader.uint64();
+            message.orderedFrom = longToNumber(reader.uint64());
             continue;
           }
           case 20: {
@@ -2118,7 +2116,7 @@ export const HistoryRow: MessageFns<HistoryRow> = {
               break;
             }
 
-            message.journalBytes = reader.uint64();
+            message.journalBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2139,15 +2137,15 @@ function createBaseRetentionsRow(): RetentionsRow {
 }
 
 export const RetentionsRow: MessageFns<RetentionsRow> = {
-  encode(message: RetentionsRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RetentionsRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.retentions) {
       Retention.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RetentionsRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RetentionsRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2185,7 +2183,7 @@ function createBaseStamp(): Stamp {
 }
 
 export const Stamp: MessageFns<Stamp> = {
-  encode(message: Stamp, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Stamp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.born !== 0) {
       writer.uint32(800).uint64(message.born);
     }
@@ -2201,8 +2199,8 @@ export const Stamp: MessageFns<Stamp> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Stamp {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Stamp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2219,7 +2217,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.born = reader.uint64();
+            message.born = longToNumber(reader.uint64());
             continue;
           }
           case 101: {
@@ -2227,7 +2225,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.kept = reader.uint64();
+            message.kept = longToNumber(reader.uint64());
             continue;
           }
           case 110: {
@@ -2235,7 +2233,7 @@ export const Stamp: MessageFns<Stamp> = {
               break;
             }
 
-            message.noted = reader.uint64();
+            message.noted = longToNumber(reader.uint64());
             continue;
           }
           case 111: {
@@ -2264,7 +2262,7 @@ function createBaseHoldRow(): HoldRow {
 }
 
 export const HoldRow: MessageFns<HoldRow> = {
-  encode(message: HoldRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HoldRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.born !== 0) {
       writer.uint32(8).uint64(message.born);
     }
@@ -2274,8 +2272,8 @@ export const HoldRow: MessageFns<HoldRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HoldRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HoldRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2292,7 +2290,7 @@ export const HoldRow: MessageFns<HoldRow> = {
               break;
             }
 
-            message.born = reader.uint64();
+            message.born = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2300,7 +2298,7 @@ export const HoldRow: MessageFns<HoldRow> = {
               break;
             }
 
-            message.died = reader.uint64();
+            message.died = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2321,7 +2319,7 @@ function createBaseGuardRow(): GuardRow {
 }
 
 export const GuardRow: MessageFns<GuardRow> = {
-  encode(message: GuardRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GuardRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2334,8 +2332,8 @@ export const GuardRow: MessageFns<GuardRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GuardRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GuardRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2352,7 +2350,7 @@ export const GuardRow: MessageFns<GuardRow> = {
               break;
             }
 
-            message.died = reader.uint64();
+            message.died = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2389,7 +2387,7 @@ function createBaseEndedQuotaRow(): EndedQuotaRow {
 }
 
 export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
-  encode(message: EndedQuotaRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: EndedQuotaRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2402,8 +2400,8 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): EndedQuotaRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): EndedQuotaRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2420,7 +2418,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.died = reader.uint64();
+            message.died = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2428,7 +2426,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2436,7 +2434,7 @@ export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2457,7 +2455,7 @@ function createBaseRestoredRow(): RestoredRow {
 }
 
 export const RestoredRow: MessageFns<RestoredRow> = {
-  encode(message: RestoredRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RestoredRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.died !== 0) {
       writer.uint32(8).uint64(message.died);
     }
@@ -2467,8 +2465,8 @@ export const RestoredRow: MessageFns<RestoredRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RestoredRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoredRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2485,7 +2483,7 @@ export const RestoredRow: MessageFns<RestoredRow> = {
               break;
             }
 
-            message.died = reader.uint64();
+            message.died = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2509,7 +2507,18 @@ export const RestoredRow: MessageFns<RestoredRow> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

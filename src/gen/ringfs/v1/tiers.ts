@@ -5,9 +5,7 @@
 // source: ringfs/v1/tiers.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Descent, DescentRequest } from "./descent.ts";
 
 export const TierMode = {
@@ -393,7 +391,7 @@ function createBaseBucket(): Bucket {
 }
 
 export const Bucket: MessageFns<Bucket> = {
-  encode(message: Bucket, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Bucket, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -412,8 +410,8 @@ export const Bucket: MessageFns<Bucket> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Bucket {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Bucket {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -483,7 +481,7 @@ function createBaseCode(): Code {
 }
 
 export const Code: MessageFns<Code> = {
-  encode(message: Code, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Code, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.data !== 0) {
       writer.uint32(8).uint32(message.data);
     }
@@ -493,8 +491,8 @@ export const Code: MessageFns<Code> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Code {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Code {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -550,7 +548,7 @@ function createBaseTier(): Tier {
 }
 
 export const Tier: MessageFns<Tier> = {
-  encode(message: Tier, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Tier, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint32(message.id);
     }
@@ -581,8 +579,8 @@ export const Tier: MessageFns<Tier> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Tier {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Tier {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -631,7 +629,7 @@ export const Tier: MessageFns<Tier> = {
               break;
             }
 
-            message.afterSeconds = reader.uint64();
+            message.afterSeconds = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -655,7 +653,7 @@ export const Tier: MessageFns<Tier> = {
               break;
             }
 
-            message.modeSince = reader.uint64();
+            message.modeSince = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -684,7 +682,7 @@ function createBaseTierUse(): TierUse {
 }
 
 export const TierUse: MessageFns<TierUse> = {
-  encode(message: TierUse, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.forms !== 0) {
       writer.uint32(8).uint64(message.forms);
     }
@@ -703,8 +701,8 @@ export const TierUse: MessageFns<TierUse> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierUse {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -721,7 +719,7 @@ export const TierUse: MessageFns<TierUse> = {
               break;
             }
 
-            message.forms = reader.uint64();
+            message.forms = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -729,7 +727,7 @@ export const TierUse: MessageFns<TierUse> = {
               break;
             }
 
-            message.contentBytes = reader.uint64();
+            message.contentBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -737,7 +735,7 @@ export const TierUse: MessageFns<TierUse> = {
               break;
             }
 
-            message.storedBytes = reader.uint64();
+            message.storedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -745,7 +743,7 @@ export const TierUse: MessageFns<TierUse> = {
               break;
             }
 
-            message.deadForms = reader.uint64();
+            message.deadForms = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -774,7 +772,7 @@ function createBaseFragmentsOfNode(): FragmentsOfNode {
 }
 
 export const FragmentsOfNode: MessageFns<FragmentsOfNode> = {
-  encode(message: FragmentsOfNode, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FragmentsOfNode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== "") {
       writer.uint32(10).string(message.node);
     }
@@ -787,8 +785,8 @@ export const FragmentsOfNode: MessageFns<FragmentsOfNode> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FragmentsOfNode {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FragmentsOfNode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -813,7 +811,7 @@ export const FragmentsOfNode: MessageFns<FragmentsOfNode> = {
               break;
             }
 
-            message.fragments = reader.uint64();
+            message.fragments = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -821,7 +819,7 @@ export const FragmentsOfNode: MessageFns<FragmentsOfNode> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -842,7 +840,7 @@ function createBaseTiersRow(): TiersRow {
 }
 
 export const TiersRow: MessageFns<TiersRow> = {
-  encode(message: TiersRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TiersRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.tiers) {
       Tier.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -861,8 +859,8 @@ export const TiersRow: MessageFns<TiersRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TiersRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TiersRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -895,7 +893,7 @@ export const TiersRow: MessageFns<TiersRow> = {
               break;
             }
 
-            message.floor = reader.uint64();
+            message.floor = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -911,7 +909,7 @@ export const TiersRow: MessageFns<TiersRow> = {
               break;
             }
 
-            message.forgottenBelow = reader.uint64();
+            message.forgottenBelow = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -932,7 +930,7 @@ function createBaseTierTime(): TierTime {
 }
 
 export const TierTime: MessageFns<TierTime> = {
-  encode(message: TierTime, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierTime, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -942,8 +940,8 @@ export const TierTime: MessageFns<TierTime> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierTime {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierTime {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -960,7 +958,7 @@ export const TierTime: MessageFns<TierTime> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -968,7 +966,7 @@ export const TierTime: MessageFns<TierTime> = {
               break;
             }
 
-            message.sec = reader.uint64();
+            message.sec = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -985,11 +983,11 @@ export const TierTime: MessageFns<TierTime> = {
 };
 
 function createBaseForm(): Form {
-  return { tier: 0, index: 0, nonce: EMPTY_BYTES, length: 0, size: 0, dataFragments: 0, fragments: [] };
+  return { tier: 0, index: 0, nonce: new Uint8Array(0), length: 0, size: 0, dataFragments: 0, fragments: [] };
 }
 
 export const Form: MessageFns<Form> = {
-  encode(message: Form, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Form, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.tier !== 0) {
       writer.uint32(8).uint32(message.tier);
     }
@@ -1014,8 +1012,8 @@ export const Form: MessageFns<Form> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Form {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Form {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1040,7 +1038,7 @@ export const Form: MessageFns<Form> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1101,7 +1099,7 @@ function createBaseFragment(): Fragment {
 }
 
 export const Fragment: MessageFns<Fragment> = {
-  encode(message: Fragment, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Fragment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.node !== "") {
       writer.uint32(10).string(message.node);
     }
@@ -1111,8 +1109,8 @@ export const Fragment: MessageFns<Fragment> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Fragment {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Fragment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1137,7 +1135,7 @@ export const Fragment: MessageFns<Fragment> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1154,11 +1152,11 @@ export const Fragment: MessageFns<Fragment> = {
 };
 
 function createBaseBlockForm(): BlockForm {
-  return { blockId: EMPTY_BYTES, form: undefined, live: false, replacesCopies: false };
+  return { blockId: new Uint8Array(0), form: undefined, live: false, replacesCopies: false };
 }
 
 export const BlockForm: MessageFns<BlockForm> = {
-  encode(message: BlockForm, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: BlockForm, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1174,8 +1172,8 @@ export const BlockForm: MessageFns<BlockForm> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): BlockForm {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockForm {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1233,11 +1231,11 @@ export const BlockForm: MessageFns<BlockForm> = {
 };
 
 function createBaseFormChange(): FormChange {
-  return { blockId: EMPTY_BYTES, before: undefined, after: undefined, uploadedAt: 0, ofPut: false };
+  return { blockId: new Uint8Array(0), before: undefined, after: undefined, uploadedAt: 0, ofPut: false };
 }
 
 export const FormChange: MessageFns<FormChange> = {
-  encode(message: FormChange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FormChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1256,8 +1254,8 @@ export const FormChange: MessageFns<FormChange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FormChange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FormChange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1298,7 +1296,7 @@ export const FormChange: MessageFns<FormChange> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1327,15 +1325,15 @@ function createBaseChangeForms(): ChangeForms {
 }
 
 export const ChangeForms: MessageFns<ChangeForms> = {
-  encode(message: ChangeForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.changes) {
       FormChange.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1373,15 +1371,15 @@ function createBaseForgetForms(): ForgetForms {
 }
 
 export const ForgetForms: MessageFns<ForgetForms> = {
-  encode(message: ForgetForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ForgetForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.forms) {
       BlockForm.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ForgetForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ForgetForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1419,15 +1417,15 @@ function createBaseRemoveTier(): RemoveTier {
 }
 
 export const RemoveTier: MessageFns<RemoveTier> = {
-  encode(message: RemoveTier, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RemoveTier, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint32(message.id);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RemoveTier {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RemoveTier {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1465,7 +1463,7 @@ function createBaseTickTiers(): TickTiers {
 }
 
 export const TickTiers: MessageFns<TickTiers> = {
-  encode(message: TickTiers, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TickTiers, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sec !== 0) {
       writer.uint32(8).uint64(message.sec);
     }
@@ -1475,8 +1473,8 @@ export const TickTiers: MessageFns<TickTiers> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TickTiers {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TickTiers {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1493,7 +1491,7 @@ export const TickTiers: MessageFns<TickTiers> = {
               break;
             }
 
-            message.sec = reader.uint64();
+            message.sec = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1501,7 +1499,7 @@ export const TickTiers: MessageFns<TickTiers> = {
               break;
             }
 
-            message.floor = reader.uint64();
+            message.floor = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1522,15 +1520,15 @@ function createBaseSuspectForms(): SuspectForms {
 }
 
 export const SuspectForms: MessageFns<SuspectForms> = {
-  encode(message: SuspectForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: SuspectForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.forms) {
       BlockForm.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): SuspectForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): SuspectForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1568,7 +1566,7 @@ function createBaseTiersState(): TiersState {
 }
 
 export const TiersState: MessageFns<TiersState> = {
-  encode(message: TiersState, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TiersState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.row !== undefined) {
       TiersRow.encode(message.row, writer.uint32(10).fork()).join();
     }
@@ -1581,8 +1579,8 @@ export const TiersState: MessageFns<TiersState> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TiersState {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TiersState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1607,7 +1605,7 @@ export const TiersState: MessageFns<TiersState> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1615,7 +1613,7 @@ export const TiersState: MessageFns<TiersState> = {
               break;
             }
 
-            message.dueBelow = reader.uint64();
+            message.dueBelow = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1636,7 +1634,7 @@ function createBaseFormsRequest(): FormsRequest {
 }
 
 export const FormsRequest: MessageFns<FormsRequest> = {
-  encode(message: FormsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FormsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "read":
         ReadForms.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -1660,8 +1658,8 @@ export const FormsRequest: MessageFns<FormsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FormsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FormsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1739,15 +1737,15 @@ function createBaseReadForms(): ReadForms {
 }
 
 export const ReadForms: MessageFns<ReadForms> = {
-  encode(message: ReadForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1781,11 +1779,11 @@ export const ReadForms: MessageFns<ReadForms> = {
 };
 
 function createBaseListForms(): ListForms {
-  return { from: EMPTY_BYTES, below: EMPTY_BYTES, dead: false };
+  return { from: new Uint8Array(0), below: new Uint8Array(0), dead: false };
 }
 
 export const ListForms: MessageFns<ListForms> = {
-  encode(message: ListForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.from.length !== 0) {
       writer.uint32(10).bytes(message.from);
     }
@@ -1798,8 +1796,8 @@ export const ListForms: MessageFns<ListForms> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1849,11 +1847,11 @@ export const ListForms: MessageFns<ListForms> = {
 };
 
 function createBaseFoundObject(): FoundObject {
-  return { blockId: EMPTY_BYTES, index: 0, nonce: EMPTY_BYTES, fragment: undefined, position: 0 };
+  return { blockId: new Uint8Array(0), index: 0, nonce: new Uint8Array(0), fragment: undefined, position: 0 };
 }
 
 export const FoundObject: MessageFns<FoundObject> = {
-  encode(message: FoundObject, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FoundObject, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.blockId.length !== 0) {
       writer.uint32(10).bytes(message.blockId);
     }
@@ -1872,8 +1870,8 @@ export const FoundObject: MessageFns<FoundObject> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FoundObject {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FoundObject {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1898,7 +1896,7 @@ export const FoundObject: MessageFns<FoundObject> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1943,15 +1941,15 @@ function createBaseJudgeObjects(): JudgeObjects {
 }
 
 export const JudgeObjects: MessageFns<JudgeObjects> = {
-  encode(message: JudgeObjects, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: JudgeObjects, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.objects) {
       FoundObject.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): JudgeObjects {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): JudgeObjects {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1989,7 +1987,7 @@ function createBaseFormsReply(): FormsReply {
 }
 
 export const FormsReply: MessageFns<FormsReply> = {
-  encode(message: FormsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FormsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -2009,8 +2007,8 @@ export const FormsReply: MessageFns<FormsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FormsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FormsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2027,7 +2025,7 @@ export const FormsReply: MessageFns<FormsReply> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -2082,7 +2080,7 @@ function createBaseTiersRequest(): TiersRequest {
 }
 
 export const TiersRequest: MessageFns<TiersRequest> = {
-  encode(message: TiersRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TiersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.change?.$case) {
       case "set":
         Tier.encode(message.change.value, writer.uint32(10).fork()).join();
@@ -2097,8 +2095,8 @@ export const TiersRequest: MessageFns<TiersRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TiersRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TiersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2152,7 +2150,7 @@ function createBaseTiersReply(): TiersReply {
 }
 
 export const TiersReply: MessageFns<TiersReply> = {
-  encode(message: TiersReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TiersReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.tiers) {
       Tier.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -2162,8 +2160,8 @@ export const TiersReply: MessageFns<TiersReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TiersReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TiersReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2209,7 +2207,7 @@ function createBaseFragmentsRequest(): FragmentsRequest {
 }
 
 export const FragmentsRequest: MessageFns<FragmentsRequest> = {
-  encode(message: FragmentsRequest, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FragmentsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "put":
         PutFragment.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -2233,8 +2231,8 @@ export const FragmentsRequest: MessageFns<FragmentsRequest> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FragmentsRequest {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FragmentsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2308,11 +2306,11 @@ export const FragmentsRequest: MessageFns<FragmentsRequest> = {
 };
 
 function createBasePutFragment(): PutFragment {
-  return { name: "", data: EMPTY_BYTES };
+  return { name: "", data: new Uint8Array(0) };
 }
 
 export const PutFragment: MessageFns<PutFragment> = {
-  encode(message: PutFragment, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PutFragment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -2322,8 +2320,8 @@ export const PutFragment: MessageFns<PutFragment> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PutFragment {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PutFragment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2369,7 +2367,7 @@ function createBaseGetFragment(): GetFragment {
 }
 
 export const GetFragment: MessageFns<GetFragment> = {
-  encode(message: GetFragment, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetFragment, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
     }
@@ -2382,8 +2380,8 @@ export const GetFragment: MessageFns<GetFragment> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetFragment {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetFragment {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2437,7 +2435,7 @@ function createBaseFragmentNames(): FragmentNames {
 }
 
 export const FragmentNames: MessageFns<FragmentNames> = {
-  encode(message: FragmentNames, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FragmentNames, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).string(v!);
     }
@@ -2447,8 +2445,8 @@ export const FragmentNames: MessageFns<FragmentNames> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FragmentNames {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FragmentNames {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2494,7 +2492,7 @@ function createBaseFragmentsReply(): FragmentsReply {
 }
 
 export const FragmentsReply: MessageFns<FragmentsReply> = {
-  encode(message: FragmentsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FragmentsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.data !== undefined) {
       writer.uint32(10).bytes(message.data);
     }
@@ -2511,8 +2509,8 @@ export const FragmentsReply: MessageFns<FragmentsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FragmentsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FragmentsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2576,7 +2574,7 @@ function createBaseTierCall(): TierCall {
 }
 
 export const TierCall: MessageFns<TierCall> = {
-  encode(message: TierCall, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierCall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.body?.$case) {
       case "probe":
         Bucket.encode(message.body.value, writer.uint32(10).fork()).join();
@@ -2597,8 +2595,8 @@ export const TierCall: MessageFns<TierCall> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierCall {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierCall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2668,7 +2666,7 @@ function createBaseTakeOver(): TakeOver {
 }
 
 export const TakeOver: MessageFns<TakeOver> = {
-  encode(message: TakeOver, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TakeOver, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.tier !== 0) {
       writer.uint32(8).uint32(message.tier);
     }
@@ -2678,8 +2676,8 @@ export const TakeOver: MessageFns<TakeOver> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TakeOver {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeOver {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2725,7 +2723,7 @@ function createBaseCheckForms(): CheckForms {
 }
 
 export const CheckForms: MessageFns<CheckForms> = {
-  encode(message: CheckForms, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CheckForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.blockIds) {
       writer.uint32(10).bytes(v!);
     }
@@ -2741,8 +2739,8 @@ export const CheckForms: MessageFns<CheckForms> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CheckForms {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckForms {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2804,7 +2802,7 @@ function createBaseTierCallReply(): TierCallReply {
 }
 
 export const TierCallReply: MessageFns<TierCallReply> = {
-  encode(message: TierCallReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierCallReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.states.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.states) {
@@ -2821,8 +2819,8 @@ export const TierCallReply: MessageFns<TierCallReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierCallReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierCallReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2900,7 +2898,7 @@ function createBaseTierWork(): TierWork {
 }
 
 export const TierWork: MessageFns<TierWork> = {
-  encode(message: TierWork, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: TierWork, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.problem !== "") {
       writer.uint32(10).string(message.problem);
     }
@@ -2943,8 +2941,8 @@ export const TierWork: MessageFns<TierWork> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): TierWork {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): TierWork {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -2969,7 +2967,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.converted = reader.uint64();
+            message.converted = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -2977,7 +2975,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.convertedBytes = reader.uint64();
+            message.convertedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -2985,7 +2983,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.rebuilt = reader.uint64();
+            message.rebuilt = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -2993,7 +2991,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.drained = reader.uint64();
+            message.drained = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -3001,7 +2999,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.deleted = reader.uint64();
+            message.deleted = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -3009,7 +3007,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.coldReads = reader.uint64();
+            message.coldReads = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -3017,7 +3015,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.cacheHits = reader.uint64();
+            message.cacheHits = longToNumber(reader.uint64());
             continue;
           }
           case 9: {
@@ -3025,7 +3023,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.cacheBytes = reader.uint64();
+            message.cacheBytes = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -3033,7 +3031,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.waiting = reader.uint64();
+            message.waiting = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -3041,7 +3039,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.thin = reader.uint64();
+            message.thin = longToNumber(reader.uint64());
             continue;
           }
           case 12: {
@@ -3049,7 +3047,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.lost = reader.uint64();
+            message.lost = longToNumber(reader.uint64());
             continue;
           }
           case 13: {
@@ -3057,7 +3055,7 @@ export const TierWork: MessageFns<TierWork> = {
               break;
             }
 
-            message.crowded = reader.uint64();
+            message.crowded = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -3073,7 +3071,18 @@ export const TierWork: MessageFns<TierWork> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

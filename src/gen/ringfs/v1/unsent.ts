@@ -5,9 +5,7 @@
 // source: ringfs/v1/unsent.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Attr, Chunk, ClientRights, CommitOk, KnownCluster, Op, Time } from "./namespace.ts";
 
 export interface Unsent {
@@ -77,7 +75,7 @@ function createBaseUnsent(): Unsent {
 }
 
 export const Unsent: MessageFns<Unsent> = {
-  encode(message: Unsent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Unsent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.clusterId !== "") {
       writer.uint32(10).string(message.clusterId);
     }
@@ -99,8 +97,8 @@ export const Unsent: MessageFns<Unsent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Unsent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Unsent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -178,15 +176,15 @@ function createBaseUnsentBatch(): UnsentBatch {
 }
 
 export const UnsentBatch: MessageFns<UnsentBatch> = {
-  encode(message: UnsentBatch, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UnsentBatch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.changes) {
       UnsentChange.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UnsentBatch {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UnsentBatch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -238,7 +236,7 @@ function createBaseUnsentChange(): UnsentChange {
 }
 
 export const UnsentChange: MessageFns<UnsentChange> = {
-  encode(message: UnsentChange, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UnsentChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.time !== undefined) {
       Time.encode(message.time, writer.uint32(10).fork()).join();
     }
@@ -281,8 +279,8 @@ export const UnsentChange: MessageFns<UnsentChange> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UnsentChange {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UnsentChange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -315,7 +313,7 @@ export const UnsentChange: MessageFns<UnsentChange> = {
               break;
             }
 
-            message.uploadedAt = reader.uint64();
+            message.uploadedAt = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -412,11 +410,11 @@ export const UnsentChange: MessageFns<UnsentChange> = {
 };
 
 function createBaseUnsentName(): UnsentName {
-  return { parent: 0, name: EMPTY_BYTES, ino: 0 };
+  return { parent: 0, name: new Uint8Array(0), ino: 0 };
 }
 
 export const UnsentName: MessageFns<UnsentName> = {
-  encode(message: UnsentName, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UnsentName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.parent !== 0) {
       writer.uint32(8).uint64(message.parent);
     }
@@ -429,8 +427,8 @@ export const UnsentName: MessageFns<UnsentName> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UnsentName {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UnsentName {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -447,7 +445,7 @@ export const UnsentName: MessageFns<UnsentName> = {
               break;
             }
 
-            message.parent = reader.uint64();
+            message.parent = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -463,7 +461,7 @@ export const UnsentName: MessageFns<UnsentName> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -484,7 +482,7 @@ function createBaseUnsentXattrs(): UnsentXattrs {
 }
 
 export const UnsentXattrs: MessageFns<UnsentXattrs> = {
-  encode(message: UnsentXattrs, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UnsentXattrs, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -494,8 +492,8 @@ export const UnsentXattrs: MessageFns<UnsentXattrs> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UnsentXattrs {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UnsentXattrs {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -541,7 +539,7 @@ function createBaseUnsentBase(): UnsentBase {
 }
 
 export const UnsentBase: MessageFns<UnsentBase> = {
-  encode(message: UnsentBase, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UnsentBase, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.attr !== undefined) {
       Attr.encode(message.attr, writer.uint32(10).fork()).join();
     }
@@ -554,8 +552,8 @@ export const UnsentBase: MessageFns<UnsentBase> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UnsentBase {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UnsentBase {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -604,7 +602,18 @@ export const UnsentBase: MessageFns<UnsentBase> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

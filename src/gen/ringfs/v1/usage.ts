@@ -5,9 +5,7 @@
 // source: ringfs/v1/usage.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 export const QuotaKind = {
   UNSPECIFIED: 0,
@@ -250,7 +248,7 @@ function createBaseUsage(): Usage {
 }
 
 export const Usage: MessageFns<Usage> = {
-  encode(message: Usage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Usage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.bytes !== 0) {
       writer.uint32(8).uint64(message.bytes);
     }
@@ -275,8 +273,8 @@ export const Usage: MessageFns<Usage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Usage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Usage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -293,7 +291,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -301,7 +299,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -309,7 +307,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.directories = reader.uint64();
+            message.directories = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -317,7 +315,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.sizeLow = reader.uint64();
+            message.sizeLow = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -325,7 +323,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.sizeHigh = reader.uint64();
+            message.sizeHigh = longToNumber(reader.uint64());
             continue;
           }
           case 6: {
@@ -333,7 +331,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.links = reader.uint64();
+            message.links = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -341,7 +339,7 @@ export const Usage: MessageFns<Usage> = {
               break;
             }
 
-            message.entries = reader.uint64();
+            message.entries = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -362,7 +360,7 @@ function createBaseUsageStateRow(): UsageStateRow {
 }
 
 export const UsageStateRow: MessageFns<UsageStateRow> = {
-  encode(message: UsageStateRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UsageStateRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uncountedFrom !== 0) {
       writer.uint32(8).uint64(message.uncountedFrom);
     }
@@ -381,8 +379,8 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UsageStateRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UsageStateRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -399,7 +397,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
               break;
             }
 
-            message.uncountedFrom = reader.uint64();
+            message.uncountedFrom = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -407,7 +405,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
               break;
             }
 
-            message.uncountedEnd = reader.uint64();
+            message.uncountedEnd = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -415,7 +413,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
               break;
             }
 
-            message.queueHead = reader.uint64();
+            message.queueHead = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -423,7 +421,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
               break;
             }
 
-            message.queueEnd = reader.uint64();
+            message.queueEnd = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -431,7 +429,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
               break;
             }
 
-            message.quotas = reader.uint64();
+            message.quotas = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -452,7 +450,7 @@ function createBaseDirectoryUsageRow(): DirectoryUsageRow {
 }
 
 export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
-  encode(message: DirectoryUsageRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DirectoryUsageRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.sum !== undefined) {
       Usage.encode(message.sum, writer.uint32(10).fork()).join();
     }
@@ -465,8 +463,8 @@ export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DirectoryUsageRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DirectoryUsageRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -520,15 +518,15 @@ function createBaseUsageQueueRow(): UsageQueueRow {
 }
 
 export const UsageQueueRow: MessageFns<UsageQueueRow> = {
-  encode(message: UsageQueueRow, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UsageQueueRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.directory !== 0) {
       writer.uint32(8).uint64(message.directory);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UsageQueueRow {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UsageQueueRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -545,7 +543,7 @@ export const UsageQueueRow: MessageFns<UsageQueueRow> = {
               break;
             }
 
-            message.directory = reader.uint64();
+            message.directory = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -566,7 +564,7 @@ function createBaseRollUp(): RollUp {
 }
 
 export const RollUp: MessageFns<RollUp> = {
-  encode(message: RollUp, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RollUp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.wanted.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.wanted) {
@@ -577,8 +575,8 @@ export const RollUp: MessageFns<RollUp> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RollUp {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RollUp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -592,7 +590,7 @@ export const RollUp: MessageFns<RollUp> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.wanted.push(reader.uint64());
+              message.wanted.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -600,7 +598,7 @@ export const RollUp: MessageFns<RollUp> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.wanted.push(reader.uint64());
+                message.wanted.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -626,7 +624,7 @@ function createBaseCountInodes(): CountInodes {
 }
 
 export const CountInodes: MessageFns<CountInodes> = {
-  encode(message: CountInodes, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CountInodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.from !== 0) {
       writer.uint32(8).uint64(message.from);
     }
@@ -643,8 +641,8 @@ export const CountInodes: MessageFns<CountInodes> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CountInodes {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CountInodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -661,7 +659,7 @@ export const CountInodes: MessageFns<CountInodes> = {
               break;
             }
 
-            message.from = reader.uint64();
+            message.from = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -669,12 +667,12 @@ export const CountInodes: MessageFns<CountInodes> = {
               break;
             }
 
-            message.end = reader.uint64();
+            message.end = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
             if (tag === 24) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -682,7 +680,7 @@ export const CountInodes: MessageFns<CountInodes> = {
             if (tag === 26) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -708,7 +706,7 @@ function createBaseGetUsage(): GetUsage {
 }
 
 export const GetUsage: MessageFns<GetUsage> = {
-  encode(message: GetUsage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: GetUsage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -722,8 +720,8 @@ export const GetUsage: MessageFns<GetUsage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): GetUsage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): GetUsage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -737,7 +735,7 @@ export const GetUsage: MessageFns<GetUsage> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -745,7 +743,7 @@ export const GetUsage: MessageFns<GetUsage> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -779,7 +777,7 @@ function createBaseUsageReply(): UsageReply {
 }
 
 export const UsageReply: MessageFns<UsageReply> = {
-  encode(message: UsageReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UsageReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.usages) {
       Usage.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -789,8 +787,8 @@ export const UsageReply: MessageFns<UsageReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UsageReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UsageReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -836,7 +834,7 @@ function createBaseQuotaId(): QuotaId {
 }
 
 export const QuotaId: MessageFns<QuotaId> = {
-  encode(message: QuotaId, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: QuotaId, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -846,8 +844,8 @@ export const QuotaId: MessageFns<QuotaId> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): QuotaId {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaId {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -872,7 +870,7 @@ export const QuotaId: MessageFns<QuotaId> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -893,7 +891,7 @@ function createBaseQuota(): Quota {
 }
 
 export const Quota: MessageFns<Quota> = {
-  encode(message: Quota, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Quota, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -909,8 +907,8 @@ export const Quota: MessageFns<Quota> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Quota {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Quota {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -935,7 +933,7 @@ export const Quota: MessageFns<Quota> = {
               break;
             }
 
-            message.id = reader.uint64();
+            message.id = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -943,7 +941,7 @@ export const Quota: MessageFns<Quota> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -951,7 +949,7 @@ export const Quota: MessageFns<Quota> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -972,7 +970,7 @@ function createBaseChangeQuota(): ChangeQuota {
 }
 
 export const ChangeQuota: MessageFns<ChangeQuota> = {
-  encode(message: ChangeQuota, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangeQuota, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.target !== undefined) {
       QuotaId.encode(message.target, writer.uint32(10).fork()).join();
     }
@@ -988,8 +986,8 @@ export const ChangeQuota: MessageFns<ChangeQuota> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangeQuota {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeQuota {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1051,15 +1049,15 @@ function createBaseLimit(): Limit {
 }
 
 export const Limit: MessageFns<Limit> = {
-  encode(message: Limit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Limit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.value !== undefined) {
       writer.uint32(8).uint64(message.value);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Limit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Limit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1076,7 +1074,7 @@ export const Limit: MessageFns<Limit> = {
               break;
             }
 
-            message.value = reader.uint64();
+            message.value = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1097,7 +1095,7 @@ function createBaseListQuotas(): ListQuotas {
 }
 
 export const ListQuotas: MessageFns<ListQuotas> = {
-  encode(message: ListQuotas, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListQuotas, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.after !== undefined) {
       QuotaId.encode(message.after, writer.uint32(10).fork()).join();
     }
@@ -1110,8 +1108,8 @@ export const ListQuotas: MessageFns<ListQuotas> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListQuotas {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListQuotas {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1172,7 +1170,7 @@ function createBaseQuotaStatus(): QuotaStatus {
 }
 
 export const QuotaStatus: MessageFns<QuotaStatus> = {
-  encode(message: QuotaStatus, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: QuotaStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.quota !== undefined) {
       Quota.encode(message.quota, writer.uint32(10).fork()).join();
     }
@@ -1194,8 +1192,8 @@ export const QuotaStatus: MessageFns<QuotaStatus> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): QuotaStatus {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1220,7 +1218,7 @@ export const QuotaStatus: MessageFns<QuotaStatus> = {
               break;
             }
 
-            message.usedBytes = reader.uint64();
+            message.usedBytes = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1228,7 +1226,7 @@ export const QuotaStatus: MessageFns<QuotaStatus> = {
               break;
             }
 
-            message.usedFiles = reader.uint64();
+            message.usedFiles = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1273,7 +1271,7 @@ function createBaseQuotaList(): QuotaList {
 }
 
 export const QuotaList: MessageFns<QuotaList> = {
-  encode(message: QuotaList, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: QuotaList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.quotas) {
       QuotaStatus.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1286,8 +1284,8 @@ export const QuotaList: MessageFns<QuotaList> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): QuotaList {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1337,11 +1335,11 @@ export const QuotaList: MessageFns<QuotaList> = {
 };
 
 function createBaseListUsage(): ListUsage {
-  return { kind: 0, ino: 0, after: EMPTY_BYTES, flush: false };
+  return { kind: 0, ino: 0, after: new Uint8Array(0), flush: false };
 }
 
 export const ListUsage: MessageFns<ListUsage> = {
-  encode(message: ListUsage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListUsage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.kind !== 0) {
       writer.uint32(8).int32(message.kind);
     }
@@ -1357,8 +1355,8 @@ export const ListUsage: MessageFns<ListUsage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListUsage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListUsage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1383,7 +1381,7 @@ export const ListUsage: MessageFns<ListUsage> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1416,11 +1414,11 @@ export const ListUsage: MessageFns<ListUsage> = {
 };
 
 function createBaseUsagePage(): UsagePage {
-  return { entries: [], next: EMPTY_BYTES, total: undefined, silentClients: 0 };
+  return { entries: [], next: new Uint8Array(0), total: undefined, silentClients: 0 };
 }
 
 export const UsagePage: MessageFns<UsagePage> = {
-  encode(message: UsagePage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: UsagePage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       QuotaStatus.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -1436,8 +1434,8 @@ export const UsagePage: MessageFns<UsagePage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): UsagePage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): UsagePage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1499,7 +1497,7 @@ function createBaseQuotaPlace(): QuotaPlace {
 }
 
 export const QuotaPlace: MessageFns<QuotaPlace> = {
-  encode(message: QuotaPlace, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: QuotaPlace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1512,8 +1510,8 @@ export const QuotaPlace: MessageFns<QuotaPlace> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): QuotaPlace {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaPlace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1530,7 +1528,7 @@ export const QuotaPlace: MessageFns<QuotaPlace> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1567,7 +1565,7 @@ function createBaseWantCredit(): WantCredit {
 }
 
 export const WantCredit: MessageFns<WantCredit> = {
-  encode(message: WantCredit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: WantCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.ino !== 0) {
       writer.uint32(8).uint64(message.ino);
     }
@@ -1586,8 +1584,8 @@ export const WantCredit: MessageFns<WantCredit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): WantCredit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): WantCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1604,7 +1602,7 @@ export const WantCredit: MessageFns<WantCredit> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1628,7 +1626,7 @@ export const WantCredit: MessageFns<WantCredit> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1636,7 +1634,7 @@ export const WantCredit: MessageFns<WantCredit> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1657,7 +1655,7 @@ function createBaseCreditReply(): CreditReply {
 }
 
 export const CreditReply: MessageFns<CreditReply> = {
-  encode(message: CreditReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CreditReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.round !== 0) {
       writer.uint32(8).uint64(message.round);
     }
@@ -1694,8 +1692,8 @@ export const CreditReply: MessageFns<CreditReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CreditReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CreditReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1712,7 +1710,7 @@ export const CreditReply: MessageFns<CreditReply> = {
               break;
             }
 
-            message.round = reader.uint64();
+            message.round = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1725,7 +1723,7 @@ export const CreditReply: MessageFns<CreditReply> = {
           }
           case 3: {
             if (tag === 24) {
-              message.directoryQuotas.push(reader.uint64());
+              message.directoryQuotas.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1733,7 +1731,7 @@ export const CreditReply: MessageFns<CreditReply> = {
             if (tag === 26) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.directoryQuotas.push(reader.uint64());
+                message.directoryQuotas.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1743,7 +1741,7 @@ export const CreditReply: MessageFns<CreditReply> = {
           }
           case 4: {
             if (tag === 32) {
-              message.userQuotas.push(reader.uint64());
+              message.userQuotas.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1751,7 +1749,7 @@ export const CreditReply: MessageFns<CreditReply> = {
             if (tag === 34) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.userQuotas.push(reader.uint64());
+                message.userQuotas.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1761,7 +1759,7 @@ export const CreditReply: MessageFns<CreditReply> = {
           }
           case 5: {
             if (tag === 40) {
-              message.groupQuotas.push(reader.uint64());
+              message.groupQuotas.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1769,7 +1767,7 @@ export const CreditReply: MessageFns<CreditReply> = {
             if (tag === 42) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.groupQuotas.push(reader.uint64());
+                message.groupQuotas.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1782,7 +1780,7 @@ export const CreditReply: MessageFns<CreditReply> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -1790,7 +1788,7 @@ export const CreditReply: MessageFns<CreditReply> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1811,15 +1809,15 @@ function createBaseRecallCredit(): RecallCredit {
 }
 
 export const RecallCredit: MessageFns<RecallCredit> = {
-  encode(message: RecallCredit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: RecallCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.round !== 0) {
       writer.uint32(8).uint64(message.round);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): RecallCredit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): RecallCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1836,7 +1834,7 @@ export const RecallCredit: MessageFns<RecallCredit> = {
               break;
             }
 
-            message.round = reader.uint64();
+            message.round = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1857,7 +1855,7 @@ function createBaseReturnCredit(): ReturnCredit {
 }
 
 export const ReturnCredit: MessageFns<ReturnCredit> = {
-  encode(message: ReturnCredit, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReturnCredit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.round !== 0) {
       writer.uint32(8).uint64(message.round);
     }
@@ -1867,8 +1865,8 @@ export const ReturnCredit: MessageFns<ReturnCredit> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReturnCredit {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReturnCredit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1885,7 +1883,7 @@ export const ReturnCredit: MessageFns<ReturnCredit> = {
               break;
             }
 
-            message.round = reader.uint64();
+            message.round = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1914,12 +1912,12 @@ function createBaseReturnCreditReply(): ReturnCreditReply {
 }
 
 export const ReturnCreditReply: MessageFns<ReturnCreditReply> = {
-  encode(_: ReturnCreditReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: ReturnCreditReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReturnCreditReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReturnCreditReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1944,7 +1942,18 @@ export const ReturnCreditReply: MessageFns<ReturnCreditReply> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

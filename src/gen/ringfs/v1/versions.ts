@@ -5,9 +5,7 @@
 // source: ringfs/v1/versions.proto
 
 /* eslint-disable */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { WireReader } from "../../../base/wire-reader.ts";
-import { WireWriter } from "../../../base/wire-writer.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Descent } from "./descent.ts";
 import { Author } from "./journal.ts";
 import { LastBackup } from "./last_backups.ts";
@@ -233,7 +231,7 @@ function createBaseReadVersions(): ReadVersions {
 }
 
 export const ReadVersions: MessageFns<ReadVersions> = {
-  encode(message: ReadVersions, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.names) {
       writer.uint32(10).bytes(v!);
     }
@@ -260,8 +258,8 @@ export const ReadVersions: MessageFns<ReadVersions> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadVersions {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadVersions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -347,7 +345,7 @@ function createBaseVisitor(): Visitor {
 }
 
 export const Visitor: MessageFns<Visitor> = {
-  encode(message: Visitor, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Visitor, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.root !== 0) {
       writer.uint32(8).uint64(message.root);
     }
@@ -360,8 +358,8 @@ export const Visitor: MessageFns<Visitor> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Visitor {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Visitor {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -378,7 +376,7 @@ export const Visitor: MessageFns<Visitor> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -415,7 +413,7 @@ function createBaseReadVersionsReply(): ReadVersionsReply {
 }
 
 export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
-  encode(message: ReadVersionsReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ReadVersionsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.answer?.$case) {
       case "versions":
         VersionsPage.encode(message.answer.value, writer.uint32(18).fork()).join();
@@ -436,8 +434,8 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ReadVersionsReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadVersionsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -511,13 +509,13 @@ function createBasePathEvent(): PathEvent {
     attr: undefined,
     moment: 0,
     isCurrent: false,
-    name: EMPTY_BYTES,
+    name: new Uint8Array(0),
     type: 0,
   };
 }
 
 export const PathEvent: MessageFns<PathEvent> = {
-  encode(message: PathEvent, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PathEvent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.fate !== 0) {
       writer.uint32(8).int32(message.fate);
     }
@@ -548,8 +546,8 @@ export const PathEvent: MessageFns<PathEvent> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PathEvent {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PathEvent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -574,7 +572,7 @@ export const PathEvent: MessageFns<PathEvent> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -606,7 +604,7 @@ export const PathEvent: MessageFns<PathEvent> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -651,15 +649,15 @@ function createBaseListVersions(): ListVersions {
 }
 
 export const ListVersions: MessageFns<ListVersions> = {
-  encode(message: ListVersions, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.before !== undefined) {
       writer.uint32(8).uint64(message.before);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListVersions {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListVersions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -676,7 +674,7 @@ export const ListVersions: MessageFns<ListVersions> = {
               break;
             }
 
-            message.before = reader.uint64();
+            message.before = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -697,7 +695,7 @@ function createBaseVersionsPage(): VersionsPage {
 }
 
 export const VersionsPage: MessageFns<VersionsPage> = {
-  encode(message: VersionsPage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: VersionsPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.events) {
       PathEvent.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -707,8 +705,8 @@ export const VersionsPage: MessageFns<VersionsPage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): VersionsPage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): VersionsPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -733,7 +731,7 @@ export const VersionsPage: MessageFns<VersionsPage> = {
               break;
             }
 
-            message.next = reader.uint64();
+            message.next = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -750,19 +748,19 @@ export const VersionsPage: MessageFns<VersionsPage> = {
 };
 
 function createBaseListDeleted(): ListDeleted {
-  return { after: EMPTY_BYTES };
+  return { after: new Uint8Array(0) };
 }
 
 export const ListDeleted: MessageFns<ListDeleted> = {
-  encode(message: ListDeleted, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ListDeleted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.after.length !== 0) {
       writer.uint32(10).bytes(message.after);
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ListDeleted {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ListDeleted {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -800,7 +798,7 @@ function createBaseDeletedPage(): DeletedPage {
 }
 
 export const DeletedPage: MessageFns<DeletedPage> = {
-  encode(message: DeletedPage, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: DeletedPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.events) {
       PathEvent.encode(v!, writer.uint32(10).fork()).join();
     }
@@ -810,8 +808,8 @@ export const DeletedPage: MessageFns<DeletedPage> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): DeletedPage {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): DeletedPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -857,12 +855,12 @@ function createBaseFindRemoval(): FindRemoval {
 }
 
 export const FindRemoval: MessageFns<FindRemoval> = {
-  encode(_: FindRemoval, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(_: FindRemoval, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FindRemoval {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FindRemoval {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -892,7 +890,7 @@ function createBaseRemoval(): Removal {
 }
 
 export const Removal: MessageFns<Removal> = {
-  encode(message: Removal, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: Removal, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.moment !== 0) {
       writer.uint32(8).uint64(message.moment);
     }
@@ -911,8 +909,8 @@ export const Removal: MessageFns<Removal> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): Removal {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): Removal {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -929,7 +927,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -937,7 +935,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.next = reader.uint64();
+            message.next = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -945,7 +943,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.earlier = reader.uint64();
+            message.earlier = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -953,7 +951,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.end = reader.uint64();
+            message.end = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -961,7 +959,7 @@ export const Removal: MessageFns<Removal> = {
               break;
             }
 
-            message.former = reader.uint64();
+            message.former = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -982,7 +980,7 @@ function createBaseCountLinks(): CountLinks {
 }
 
 export const CountLinks: MessageFns<CountLinks> = {
-  encode(message: CountLinks, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: CountLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.inos.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.inos) {
@@ -996,8 +994,8 @@ export const CountLinks: MessageFns<CountLinks> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): CountLinks {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): CountLinks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1011,7 +1009,7 @@ export const CountLinks: MessageFns<CountLinks> = {
         switch (tag >>> 3) {
           case 1: {
             if (tag === 8) {
-              message.inos.push(reader.uint64());
+              message.inos.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1019,7 +1017,7 @@ export const CountLinks: MessageFns<CountLinks> = {
             if (tag === 10) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.inos.push(reader.uint64());
+                message.inos.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1032,7 +1030,7 @@ export const CountLinks: MessageFns<CountLinks> = {
               break;
             }
 
-            message.moment = reader.uint64();
+            message.moment = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1053,7 +1051,7 @@ function createBaseLinkCounts(): LinkCounts {
 }
 
 export const LinkCounts: MessageFns<LinkCounts> = {
-  encode(message: LinkCounts, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: LinkCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.counts.length !== 0) {
       writer.uint32(10).fork();
       for (const v of message.counts) {
@@ -1064,8 +1062,8 @@ export const LinkCounts: MessageFns<LinkCounts> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): LinkCounts {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1113,7 +1111,7 @@ function createBaseFindChanged(): FindChanged {
 }
 
 export const FindChanged: MessageFns<FindChanged> = {
-  encode(message: FindChanged, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: FindChanged, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.from !== 0) {
       writer.uint32(8).uint64(message.from);
     }
@@ -1123,8 +1121,8 @@ export const FindChanged: MessageFns<FindChanged> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): FindChanged {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): FindChanged {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1141,7 +1139,7 @@ export const FindChanged: MessageFns<FindChanged> = {
               break;
             }
 
-            message.from = reader.uint64();
+            message.from = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1149,7 +1147,7 @@ export const FindChanged: MessageFns<FindChanged> = {
               break;
             }
 
-            message.to = reader.uint64();
+            message.to = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1170,7 +1168,7 @@ function createBaseChangedDirectories(): ChangedDirectories {
 }
 
 export const ChangedDirectories: MessageFns<ChangedDirectories> = {
-  encode(message: ChangedDirectories, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: ChangedDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.known !== false) {
       writer.uint32(8).bool(message.known);
     }
@@ -1184,8 +1182,8 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): ChangedDirectories {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangedDirectories {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1207,7 +1205,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
           }
           case 2: {
             if (tag === 16) {
-              message.directories.push(reader.uint64());
+              message.directories.push(longToNumber(reader.uint64()));
 
               continue;
             }
@@ -1215,7 +1213,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
             if (tag === 18) {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
-                message.directories.push(reader.uint64());
+                message.directories.push(longToNumber(reader.uint64()));
               }
 
               continue;
@@ -1237,11 +1235,11 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
 };
 
 function createBaseHoldTree(): HoldTree {
-  return { request: EMPTY_BYTES, ino: 0, path: "", setMilestone: undefined, noteBackup: undefined };
+  return { request: new Uint8Array(0), ino: 0, path: "", setMilestone: undefined, noteBackup: undefined };
 }
 
 export const HoldTree: MessageFns<HoldTree> = {
-  encode(message: HoldTree, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HoldTree, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.request.length !== 0) {
       writer.uint32(10).bytes(message.request);
     }
@@ -1260,8 +1258,8 @@ export const HoldTree: MessageFns<HoldTree> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HoldTree {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HoldTree {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1286,7 +1284,7 @@ export const HoldTree: MessageFns<HoldTree> = {
               break;
             }
 
-            message.ino = reader.uint64();
+            message.ino = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1331,7 +1329,7 @@ function createBaseHoldTreeReply(): HoldTreeReply {
 }
 
 export const HoldTreeReply: MessageFns<HoldTreeReply> = {
-  encode(message: HoldTreeReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: HoldTreeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
     }
@@ -1341,8 +1339,8 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): HoldTreeReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): HoldTreeReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1384,11 +1382,11 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
 };
 
 function createBasePurgeOwn(): PurgeOwn {
-  return { root: undefined, names: [], uid: 0, request: EMPTY_BYTES, planned: undefined };
+  return { root: undefined, names: [], uid: 0, request: new Uint8Array(0), planned: undefined };
 }
 
 export const PurgeOwn: MessageFns<PurgeOwn> = {
-  encode(message: PurgeOwn, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgeOwn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.root !== undefined) {
       writer.uint32(8).uint64(message.root);
     }
@@ -1407,8 +1405,8 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgeOwn {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwn {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1425,7 +1423,7 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
               break;
             }
 
-            message.root = reader.uint64();
+            message.root = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1457,7 +1455,7 @@ export const PurgeOwn: MessageFns<PurgeOwn> = {
               break;
             }
 
-            message.planned = reader.uint64();
+            message.planned = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1478,15 +1476,15 @@ function createBasePurgeOwnReply(): PurgeOwnReply {
 }
 
 export const PurgeOwnReply: MessageFns<PurgeOwnReply> = {
-  encode(message: PurgeOwnReply, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: PurgeOwnReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.outcome !== undefined) {
       OwnPurge.encode(message.outcome, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): PurgeOwnReply {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwnReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1536,7 +1534,7 @@ function createBaseOwnPurge(): OwnPurge {
 }
 
 export const OwnPurge: MessageFns<OwnPurge> = {
-  encode(message: OwnPurge, writer: WireWriter = new WireWriter()): WireWriter {
+  encode(message: OwnPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.index !== 0) {
       writer.uint32(8).uint64(message.index);
     }
@@ -1573,8 +1571,8 @@ export const OwnPurge: MessageFns<OwnPurge> = {
     return writer;
   },
 
-  decode(input: WireReader | Uint8Array, length?: number): OwnPurge {
-    const reader = input instanceof WireReader ? input : new WireReader(input);
+  decode(input: BinaryReader | Uint8Array, length?: number): OwnPurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
       throw new globalThis.Error("protobuf decode recursion limit exceeded");
@@ -1591,7 +1589,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.index = reader.uint64();
+            message.index = longToNumber(reader.uint64());
             continue;
           }
           case 2: {
@@ -1599,7 +1597,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.files = reader.uint64();
+            message.files = longToNumber(reader.uint64());
             continue;
           }
           case 3: {
@@ -1607,7 +1605,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.versions = reader.uint64();
+            message.versions = longToNumber(reader.uint64());
             continue;
           }
           case 4: {
@@ -1615,7 +1613,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.bytes = reader.uint64();
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
           case 5: {
@@ -1631,7 +1629,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.livingFiles = reader.uint64();
+            message.livingFiles = longToNumber(reader.uint64());
             continue;
           }
           case 7: {
@@ -1639,7 +1637,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.keptVersions = reader.uint64();
+            message.keptVersions = longToNumber(reader.uint64());
             continue;
           }
           case 8: {
@@ -1655,7 +1653,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.openFiles = reader.uint64();
+            message.openFiles = longToNumber(reader.uint64());
             continue;
           }
           case 10: {
@@ -1663,7 +1661,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.unplannedFiles = reader.uint64();
+            message.unplannedFiles = longToNumber(reader.uint64());
             continue;
           }
           case 11: {
@@ -1671,7 +1669,7 @@ export const OwnPurge: MessageFns<OwnPurge> = {
               break;
             }
 
-            message.silentClients = reader.uint64();
+            message.silentClients = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1687,7 +1685,18 @@ export const OwnPurge: MessageFns<OwnPurge> = {
   },
 };
 
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
+  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
+  }
+  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
+    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
+  }
+  return num;
+}
+
 interface MessageFns<T> {
-  encode(message: T, writer?: WireWriter): WireWriter;
-  decode(input: WireReader | Uint8Array, length?: number): T;
+  encode(message: T, writer?: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array, length?: number): T;
 }
