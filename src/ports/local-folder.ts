@@ -86,6 +86,8 @@ export interface Replaced {
  */
 export interface LocalFolder {
   list(directory: string): Promise<Listing<LocalEntry>>;
+  /** `LocalEntry.settled` as of now. It holds for the stamp of a `read` that begins afterwards. */
+  isSettled(mtimeMs: number): boolean;
   /**
    * Undefined if there is no regular file. Only this call follows a link at the end of the path.
    * Throws EFBIG above `bytesMax`.
@@ -96,6 +98,8 @@ export interface LocalFolder {
    * it changes before that.
    */
   read(path: string, expected: string): AsyncIterable<Uint8Array>;
+  /** Up to `length` bytes of a file, in whatever state it is. The caller checks them. */
+  readPart(path: string, offset: number, length: number): Promise<Uint8Array>;
   /** Stores a complete file for `path`, without a name in the folder yet. */
   stage(
     path: string,

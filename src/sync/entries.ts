@@ -1,4 +1,5 @@
 import type { InnerDisk, LocalEntry } from '../ports/local-folder.ts';
+import type { BlockPart } from './blocks.ts';
 
 /** An entry of the cluster's directory, as a scan has found it. */
 export interface RemoteEntry {
@@ -26,6 +27,8 @@ export interface SyncedEntry {
   readonly target?: string;
   /** Of a large file, see `encodePieces`. */
   readonly pieces?: string;
+  /** Of a large file: where `remote.version` has its content. */
+  readonly blocks?: readonly BlockPart[];
   readonly local: {
     readonly mode: number;
     readonly mtimeMs: number;
@@ -34,7 +37,7 @@ export interface SyncedEntry {
     /** RingFS 0.1.0 neither writes nor reads it. */
     readonly disk?: InnerDisk;
   };
-  readonly remote: { readonly mode: number; readonly mtimeMs: number; readonly version: string };
+  readonly remote: Pick<RemoteEntry, 'mode' | 'listedMode' | 'mtimeMs' | 'version'>;
 }
 
 /** A local entry, with the hash of its content if the comparison needs it. */

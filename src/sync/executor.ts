@@ -1,20 +1,22 @@
-import { createHash } from 'node:crypto';
 import { unreachable } from '../base/assert.ts';
-import { FsError, unless } from '../base/errno.ts';
+import { unless } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
 import { modeAfterChmod } from '../base/posix.ts';
 import { modeWithoutListAt } from '../client/files/access-list.ts';
-import { type FileInfo, versionOf } from '../client/files/file-info.ts';
-import type { Files } from '../client/files/files.ts';
+import type { FileInfo } from '../client/files/file-info.ts';
+import type { Files, WriteFileOptions } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import { LocalChanged, type LocalEntry, type LocalFolder, type StagedFile } from '../ports/local-folder.ts';
+import { type BlockPart, blockPartsOf } from './blocks.ts';
 import type { ExaminedEntry, RemoteEntry, SyncedEntry } from './entries.ts';
+import { reasonOfOne } from './failures.ts';
 import { copyName } from './git.ts';
-import { CONFLICT_NAMES_MAX } from './limits.ts';
+import { CONFLICT_NAMES_MAX, PIECED_FILE_BYTES_MIN } from './limits.ts';
 import type { Rows } from './pending-rows.ts';
 import { type ContentDigest, Digester, hashOf } from './pieces.ts';
 import { modeToFill, type Step } from './plan.ts';
+import { receive } from './receiver.ts';
 import { PieceSender } from './sender.ts';
 
 export interface ExecutorComponents {
@@ -115,29 +117,61 @@ export class Executor {
     index.set(path, syncedEntry({ ...local, mode }, state));
   }
 
-  async #uploadFile(path: string, local: ExaminedEntry, remote: RemoteEntry | undefined): Promise<void> {
-    const { files, index } = this.#c;
-    const digester = new Digester(local.size);
-    this.#sender ??= new PieceSender(files, index.entries);
-    const sender = this.#sender;
+  async #uploadFile(path: string, scanned: ExaminedEntry, remote: RemoteEntry | undefined): Promise<void> {
+    const { index } = this.#c;
+    // The scan may be long ago. Without its stamp, the next run would read the file again.
+    const local = { ...scanned, settled: scanned.settled || this.#c.local.isSettled(scanned.mtimeMs) };
     const known = remote?.type === 'file' ? index.entries.get(path) : undefined;
     const keepsMode = known?.local.mode === local.mode;
     const chmod = remote?.type !== 'file' || keepsMode ? {} : { mode: remoteMode(remote, local.mode) };
-    const prepare = async (file: OpenFile): Promise<void> => {
-      const content = this.#c.local.read(path, local.stamp);
-      this.sentBytes += await sender.send(file, content, digester);
-      await file.setAttributes({ ...chmod, mtime: instantOfMs(local.mtimeMs) });
-    };
-    const options = { ifVersion: remote?.version ?? null, followLinks: false, mode: local.mode, prepare };
-    const state = await this.#remoteState(path, await files.write(path, [], options));
+    const { info, content } = await this.#send(path, local, {
+      ifVersion: remote?.version ?? null,
+      followLinks: false,
+      mode: local.mode,
+      attributes: { ...chmod, mtime: instantOfMs(local.mtimeMs) },
+    });
+    const state = await this.#remoteState(path, info);
     // The next comparison must still see a chmod in the cluster.
     const mode = keepsMode ? known.remote.mode : state.mode;
-    index.set(path, syncedEntry(local, { ...state, mode }, digester.result()));
+    index.set(path, syncedEntry(local, { ...state, mode }, content));
+  }
+
+  async #send(
+    path: string,
+    { size, stamp }: LocalEntry,
+    options: WriteFileOptions,
+  ): Promise<{ readonly info: FileInfo; readonly content: ContentDigest }> {
+    const { files, local, index } = this.#c;
+    const digester = new Digester(size);
+    if (size < PIECED_FILE_BYTES_MIN) {
+      const parts: Uint8Array[] = [];
+      for await (const data of digester.through(local.read(path, stamp))) parts.push(data);
+      const info = await files.write(path, parts.length === 1 ? parts[0]! : parts, options);
+      this.sentBytes += info.size;
+      return { info, content: digester.result() };
+    }
+    this.#sender ??= new PieceSender(files, index.entries);
+    const sender = this.#sender;
+    const prepare = async (file: OpenFile): Promise<void> => {
+      const sentBytes = await sender.send(file, local.read(path, stamp), digester);
+      this.sentBytes += sentBytes;
+    };
+    const info = await files.write(path, [], { ...options, prepare });
+    // Without them, the next download of the file fetches all of it.
+    const blocks = await this.#blocksAt(path, info).catch((thrown: unknown) => void reasonOfOne(thrown));
+    return { info, content: { ...digester.result(), ...(blocks && { blocks }) } };
+  }
+
+  async #blocksAt(path: string, info: FileInfo): Promise<BlockPart[] | undefined> {
+    await using file = await this.#c.files.open(path);
+    return await blockPartsOf(file, info);
   }
 
   async #remoteState(path: string, info: FileInfo): Promise<SyncedEntry['remote']> {
+    const state = { mode: info.mode & 0o777, mtimeMs: info.modified.getTime(), version: info.version };
+    if (info.hasAccessList !== true) return state;
     const mode = (await modeWithoutListAt(this.#c.files, path, info).catch(unless('ENOENT'))) ?? info.mode;
-    return { mode: mode & 0o777, mtimeMs: info.modified.getTime(), version: info.version };
+    return { ...state, mode: mode & 0o777, listedMode: state.mode };
   }
 
   // From the cluster ------------------------------------------------------------------------------
@@ -148,9 +182,9 @@ export class Executor {
       const known = index.entries.get(path);
       const keepsMode = here?.type === 'file' && known?.remote.mode === remote.mode;
       const wanted = keepsMode ? { ...remote, mode: here.mode } : remote;
-      const { staged, content, startHash } = await this.#receive(path, wanted, here?.size);
+      const { staged, content, containsOld } = await receive(this.#c, path, wanted, here && known);
       // A log that grows would fill the trash with its own beginnings.
-      const old = here && { stamp: here.stamp, contained: startHash === known?.hash };
+      const old = here && { stamp: here.stamp, contained: containsOld };
       const placed = await local.place(staged, path, old).catch(this.#discarding(staged));
       // The next comparison must still see a local chmod.
       const mode = keepsMode && here.mode !== known.local.mode ? known.local.mode : placed.mode;
@@ -163,39 +197,6 @@ export class Executor {
     const mode = modeToFill(remote.mode);
     const made = await local.makeDirectory(path, mode);
     index.set(path, syncedEntry(made, { ...remote, mode }));
-  }
-
-  /**
-   * Stores the file beside the folder's files. Throws if it changes meanwhile. `startHash` is the
-   * hash of its first `startBytes`.
-   */
-  async #receive(
-    path: string,
-    remote: RemoteEntry,
-    startBytes = 0,
-  ): Promise<{ readonly staged: StagedFile; readonly content: ContentDigest; readonly startHash: string }> {
-    const { local, files } = this.#c;
-    const digester = new Digester(remote.size);
-    await using file = await files.open(path);
-    const check = async (): Promise<void> => {
-      if (versionOf(await file.attributes()) !== remote.version) {
-        throw new FsError('EAGAIN', `${path} has changed`);
-      }
-    };
-    await check();
-    const start = createHash('sha256');
-    const content = async function* (): AsyncGenerator<Uint8Array, void> {
-      let left = startBytes;
-      for await (const data of digester.through(file.stream(0, remote.size))) {
-        start.update(data.subarray(0, left));
-        left = Math.max(0, left - data.length);
-        yield data;
-      }
-    };
-    const staged = await local.stage(path, content(), remote);
-    // Programs may write to the file in place. Then the bytes that were read belong to no version.
-    await check().catch(this.#discarding(staged));
-    return { staged, content: digester.result(), startHash: start.digest('hex') };
   }
 
   /** For `catch`: a staged file must not stay after a failure. */
@@ -215,7 +216,7 @@ export class Executor {
       await this.#stepAside(path);
       return index.delete(path);
     }
-    const { staged, content } = await this.#receive(path, remote);
+    const { staged, content } = await receive(this.#c, path, remote);
     const discard = this.#discarding(staged);
     const hash = here.size === remote.size && (await hashOf(local.read(path, here.stamp)).catch(discard));
     if (hash === content.hash) {
@@ -277,7 +278,13 @@ function syncedEntry(
     ...(target === undefined ? {} : { target }),
     ...(content.hash === undefined ? {} : { hash: content.hash }),
     ...(content.pieces === undefined ? {} : { pieces: content.pieces }),
+    ...(content.blocks === undefined ? {} : { blocks: content.blocks }),
     local: { mode, mtimeMs, stamp: settled ? stamp : '', ...(disk && { disk }) },
-    remote: { mode: remote.mode, mtimeMs: remote.mtimeMs, version: remote.version },
+    remote: {
+      mode: remote.mode,
+      ...(remote.listedMode === undefined ? {} : { listedMode: remote.listedMode }),
+      mtimeMs: remote.mtimeMs,
+      version: remote.version,
+    },
   };
 }

@@ -29,7 +29,7 @@ const TEMPORARY = /\.lock$|^gc\.pid$|^objects\/(?:.*\/)?(?:tmp_|\.tmp-)[^/]*$/;
 
 /** Locks and incomplete files of a running git. On another machine, a lock would stop its git. */
 export const isGitTemporary = (path: string, repositories: ReadonlySet<string>): boolean =>
-  TEMPORARY.test(inRepository(path, repositories));
+  repositories.size > 0 && TEMPORARY.test(inRepository(path, repositories));
 
 const REF_OR_LOG = /^(?:worktrees\/[^/]+\/)?(?:refs|logs)\//;
 

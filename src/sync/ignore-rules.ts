@@ -38,7 +38,7 @@ export class IgnoreRules {
 
   /** `path` is below the directory of these rules. */
   ignores(path: string, isDirectory: boolean): boolean {
-    if (`/${path}/`.includes(`/${STATE_DIRECTORY}/`)) return true;
+    if (path.includes(STATE_DIRECTORY) && `/${path}/`.includes(`/${STATE_DIRECTORY}/`)) return true;
     for (const level of this.#levels) {
       const name = relative(level, path, isDirectory);
       const verdicts = level.versions.map((version) => version.test(name));

@@ -8,10 +8,17 @@ export const PIECE_BYTES_MIN = 64 * KIB;
 export const PIECE_BYTES_MAX = 1 * MIB;
 /** A file below this size is sent as a whole. */
 export const PIECED_FILE_BYTES_MIN = 1 * MIB;
+/** Extents of one file that the index keeps, with 70 bytes each: 256 GiB in whole blocks. */
+export const BLOCK_PARTS_MAX = 65_536;
 /** Files that one upload may copy from. Each of them is open meanwhile. */
 export const COPY_SOURCES_MAX = 64;
-/** Files that are sent or received at the same time, so that their commits share a sync. */
-export const TRANSFERS_MAX = 8;
+/** Steps that run at the same time. One half fills a commit while the other waits for its own. */
+export const STEPS_MAX = 256;
+/** Content that those steps hold. A large file counts with `STREAM_BYTES`, so eight of them run. */
+export const TRANSFER_BYTES_MAX = 32 * MIB;
+export const STREAM_BYTES = 4 * MIB;
+/** Files that are hashed, or directories that are synced, at once. Each call takes a thread. */
+export const DISK_CALLS_MAX = 8;
 /** Comparisons of one run. Each follows changes that were made during the one before. */
 export const ROUNDS_MAX = 8;
 /** Conflict names that are tried: one for each conflict of a file in one minute. */

@@ -4,7 +4,7 @@ import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
 import type { PersistentMap } from '../ports/persistent-map.ts';
 import { parentOf, type SyncedEntry } from './entries.ts';
 import { reasonOfOne } from './failures.ts';
-import { PENDING_ROWS_MAX, PENDING_SECONDS_MAX, TRANSFERS_MAX } from './limits.ts';
+import { DISK_CALLS_MAX, PENDING_ROWS_MAX, PENDING_SECONDS_MAX } from './limits.ts';
 
 export type Rows = Pick<PersistentMap<SyncedEntry>, 'entries' | 'set' | 'delete'>;
 
@@ -68,7 +68,7 @@ export class PendingRows implements Rows {
   /** The reasons of the directories that have failed. */
   async #persist(directories: ReadonlySet<string>): Promise<Map<string, string>> {
     const failed = new Map<string, string>();
-    await forEachLimited([...directories], TRANSFERS_MAX, async (directory) => {
+    await forEachLimited([...directories], DISK_CALLS_MAX, async (directory) => {
       await this.#c.local.persist(directory).catch((thrown: unknown) => {
         failed.set(directory, reasonOfOne(thrown));
       });

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { BlockPart } from './blocks.ts';
 import { PIECE_BYTES_MAX, PIECE_BYTES_MIN, PIECED_FILE_BYTES_MIN } from './limits.ts';
 
 /** A piece of a file, as the index stores it. */
@@ -78,6 +79,8 @@ export interface ContentDigest {
   readonly hash: string;
   /** Of a large file, see `encodePieces`. */
   readonly pieces?: string;
+  /** Of a large file: where the cluster has this content. */
+  readonly blocks?: readonly BlockPart[];
 }
 
 /** Hashes content while it passes through. */
@@ -85,10 +88,24 @@ export class Digester {
   readonly #hash = createHash('sha256');
   readonly #pieces: Piece[] = [];
   readonly #large: boolean;
+  readonly #startBytes: number | undefined;
   #offset = 0;
+  /** The hash of the first `startBytes`, once they have passed. */
+  startHash: string | undefined;
 
-  constructor(size: number) {
+  constructor(size: number, startBytes?: number) {
     this.#large = size >= PIECED_FILE_BYTES_MIN;
+    this.#startBytes = startBytes;
+    if (startBytes === 0) this.startHash = this.#hash.copy().digest('hex');
+  }
+
+  #update(data: Uint8Array): void {
+    const left = (this.#startBytes ?? 0) - this.#offset;
+    if (left <= 0 || left > data.length) this.#hash.update(data);
+    else {
+      this.startHash = this.#hash.update(data.subarray(0, left)).copy().digest('hex');
+      this.#hash.update(data.subarray(left));
+    }
   }
 
   async *through(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
@@ -100,7 +117,7 @@ export class Digester {
     content: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<{ readonly piece: Piece; readonly data: Uint8Array }, void> {
     for await (const data of this.#large ? cutIntoPieces(content) : content) {
-      this.#hash.update(data);
+      this.#update(data);
       const id = this.#large ? pieceId(data) : '';
       const piece = { offset: this.#offset, length: data.length, id };
       if (this.#large) this.#pieces.push(piece);
@@ -116,7 +133,7 @@ export class Digester {
   }
 }
 
-const pieceId = (data: Uint8Array): string =>
+export const pieceId = (data: Uint8Array): string =>
   createHash('sha256').update(data).digest().toString('latin1', 0, ID_BYTES);
 
 /** The identifiers and lengths as one text, since an index has many. */

@@ -199,6 +199,7 @@ function isStale({ local, remote }: SyncedEntry, here: ExaminedEntry, there: Rem
   if (!sameDisk(local.disk, here.disk)) return true;
   if (here.type === 'symlink') return false;
   if (local.mode !== here.mode || remote.mode !== there.mode) return true;
+  if (remote.listedMode !== there.listedMode) return true;
   if (here.type === 'directory') return false;
   if (local.mtimeMs !== here.mtimeMs || remote.mtimeMs !== there.mtimeMs) return true;
   return here.settled && local.stamp !== here.stamp;

@@ -1,10 +1,10 @@
-import { forEachLimited } from '../base/async.ts';
+import { forEachLimited, Semaphore } from '../base/async.ts';
 import type { SkippedName } from '../ports/local-folder.ts';
 import { childOf } from './entries.ts';
 import { Executor, type ExecutorComponents } from './executor.ts';
 import { isOvertaken, reasonOfOne } from './failures.ts';
 import { isGitObject, repositoryOf } from './git.ts';
-import { TRANSFERS_MAX } from './limits.ts';
+import { STEPS_MAX, STREAM_BYTES, TRANSFER_BYTES_MAX } from './limits.ts';
 import { inOrder } from './order.ts';
 import { keepPackedRefs } from './packed-refs.ts';
 import { PendingRows } from './pending-rows.ts';
@@ -85,13 +85,19 @@ export class Round {
   async #runGroup(group: readonly Step[], total: number): Promise<void> {
     const { onProgress, signal } = this.#options;
     const waiting = new Set(this.#incomplete);
-    await forEachLimited(group, TRANSFERS_MAX, async (step) => {
+    const memory = new Semaphore(TRANSFER_BYTES_MAX);
+    let hasFailed = false;
+    const run = async (step: Step): Promise<void> => {
       const repository = repositoryOf(step.path, this.#scan.repositories);
-      if (signal?.aborted === true) return;
+      if (signal?.aborted === true || hasFailed) return;
       if (repository !== undefined && waiting.has(repository)) return;
       onProgress?.(this.done.length, total, step.path);
-      await this.#runStep(step, repository);
-    });
+      await this.#runStep(step, repository).catch((thrown: unknown) => {
+        hasFailed = true;
+        throw thrown;
+      });
+    };
+    await forEachLimited(group, STEPS_MAX, (step) => memory.run(() => run(step), heldBytes(step)));
   }
 
   async #runStep(step: Step, repository: string | undefined): Promise<void> {
@@ -111,4 +117,10 @@ export class Round {
     this.problems.push({ path, reason: reasonOfOne(thrown) });
     this.overtaken ||= isOvertaken(thrown);
   }
+}
+
+function heldBytes(step: Step): number {
+  if (step.action === 'upload') return Math.min(step.local.size, STREAM_BYTES);
+  const receives = step.action === 'download' || step.action === 'reconcile';
+  return receives ? Math.min(step.remote.size, STREAM_BYTES) : 0;
 }

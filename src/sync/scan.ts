@@ -14,7 +14,7 @@ import { isOvertaken, reasonOfOne } from './failures.ts';
 import { isGitDirectory, isGitTemporary } from './git.ts';
 import { BadIgnoreFile, isIgnoreFile, type Patterns, patternsIn } from './ignore-file.ts';
 import { IgnoreRules } from './ignore-rules.ts';
-import { LISTINGS_MAX } from './limits.ts';
+import { DISK_CALLS_MAX, LISTINGS_MAX } from './limits.ts';
 import { filesToHash, rowsOfTornMoves } from './moves.ts';
 import { hashOf } from './pieces.ts';
 import { listRemote } from './remote-listing.ts';
@@ -214,16 +214,17 @@ class Scanner {
   }
 
   async #hash(synced: Map<string, SyncedEntry>): Promise<void> {
-    for (const path of filesToHash(this.#local, synced)) {
-      const entry = this.#local.get(path);
-      if (entry === undefined) continue;
+    const { local } = this.#sources;
+    await forEachLimited(filesToHash(this.#local, synced), DISK_CALLS_MAX, async (path) => {
+      const entry = this.#local.get(path)!;
+      const settled = entry.settled || local.isSettled(entry.mtimeMs);
       try {
-        this.#local.set(path, { ...entry, hash: await hashOf(this.#sources.local.read(path, entry.stamp)) });
+        this.#local.set(path, { ...entry, settled, hash: await hashOf(local.read(path, entry.stamp)) });
       } catch (thrown) {
         // Without a hash, an unchanged file would look changed, and cause a false conflict.
         this.#failed(path, thrown);
         synced.delete(path);
       }
-    }
+    });
   }
 }

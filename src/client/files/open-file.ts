@@ -86,6 +86,15 @@ export class OpenFile {
     return await this.#tree.files.getattr(this.#ctx, this.#ino, this.#handle);
   }
 
+  /**
+   * The stored chunk rows in [first, first + count), with the attributes of the same moment.
+   *
+   * @internal
+   */
+  chunks(first: number, count: number): ReturnType<Tree['meta']['getChunks']> {
+    return this.#tree.meta.getChunks(this.#ino, first, count, this.#ctx.signal);
+  }
+
   /** The same as `Files.stat` gives. */
   async stat(): Promise<FileInfo> {
     return infoOf(await this.attributes());

@@ -2,7 +2,6 @@ import { isUtf8 } from 'node:buffer';
 import {
   type BigIntStats,
   chmodSync,
-  constants,
   type Dirent,
   lstatSync,
   lutimesSync,
@@ -17,7 +16,7 @@ import {
 import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
-import { modeAfterChmod } from '../../base/posix.ts';
+import { modeAfterChmod, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG } from '../../base/posix.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type EntryAttributes,
@@ -30,10 +29,11 @@ import {
   type StagedFile,
   type Unsyncable,
 } from '../../ports/local-folder.ts';
-import { FOLDER_READ_BYTES, MTIME_GRANULARITY_MS } from '../limits.ts';
+import { MTIME_GRANULARITY_MS } from '../limits.ts';
 import { localModeWithoutList, passOnRights } from '../os/local-rights.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { unlessCode } from '../os/system-errors.ts';
+import { CANNOT_SYNC, READ, readDurably, readRange, writeDurably } from './file-content.ts';
 import { FolderPaths, lstatOf, type Reached, sameInode, whileWritable } from './folder-paths.ts';
 import { makePrivateDirectory, type Trash, type TrashedFile } from './trash.ts';
 
@@ -43,9 +43,6 @@ export interface DiskFolderComponents {
   /** The absolute paths of the mounts of this machine. */
   readonly mountPoints: readonly string[];
 }
-
-/** A pipe may have taken the place of a file. Opening it must not wait for a writer. */
-const READ = constants.O_RDONLY | constants.O_NONBLOCK;
 
 /**
  * A folder on the disks of this machine. Each check of an entry and the change after it are system
@@ -73,9 +70,8 @@ export class DiskFolder implements LocalFolder {
 
   async list(relative: string): Promise<Listing<LocalEntry>> {
     const directory = this.#paths.directory(relative);
-    const names = await readdir(directory.absolute, { encoding: 'buffer', withFileTypes: true });
     const entries = new Map<string, LocalEntry | Unsyncable>();
-    for (const dirent of names) {
+    for (const dirent of await direntsOf(directory.absolute)) {
       const name = dirent.name.toString();
       const entry = this.#examine(directory, dirent);
       // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
@@ -90,14 +86,15 @@ export class DiskFolder implements LocalFolder {
   }
 
   /** Undefined if the entry has gone. */
-  #examine(parent: Reached, dirent: Dirent<Buffer>): LocalEntry | Unsyncable | undefined {
+  #examine(parent: Reached, dirent: Dirent<string | Buffer>): LocalEntry | Unsyncable | undefined {
     const refused = (reason: string): Unsyncable => ({
       type: 'unsyncable',
       reason,
       directory: dirent.isDirectory(),
     });
-    if (!isUtf8(dirent.name)) return refused('the name is not valid UTF-8');
-    const absolute = path.join(parent.absolute, dirent.name.toString());
+    const { name } = dirent;
+    if (typeof name !== 'string' && !isUtf8(name)) return refused('the name is not valid UTF-8');
+    const absolute = `${parent.absolute === '/' ? '' : parent.absolute}/${name}`;
     try {
       const stats = lstatSync(absolute, { bigint: true });
       if (stats.isSymbolicLink() && !isUtf8(readlinkSync(absolute, 'buffer'))) {
@@ -110,21 +107,25 @@ export class DiskFolder implements LocalFolder {
   }
 
   #entry(parent: Reached, absolute: string, stats: BigIntStats): LocalEntry | undefined {
+    const type = TYPES.get(Number(stats.mode) & S_IFMT);
+    if (type === undefined) return undefined;
     // Division rounds towards zero, which is upwards before 1970.
     const mtimeMs = Number(stats.mtimeNs / 1_000_000n) - (stats.mtimeNs % 1_000_000n < 0n ? 1 : 0);
-    const disk = this.#paths.diskOf(parent, absolute, stats);
-    const common = {
+    const entry = {
+      type,
       size: Number(stats.size),
       mode: shownMode(absolute, stats),
       mtimeMs,
       stamp: stampOf(stats),
-      settled: Math.abs(msOfInstant(this.#c.clock.wallTime()) - mtimeMs) > MTIME_GRANULARITY_MS,
-      ...(disk && { disk }),
+      settled: this.isSettled(mtimeMs),
     };
-    if (stats.isFile()) return { type: 'file', ...common };
-    if (stats.isDirectory()) return { type: 'directory', ...common };
-    if (!stats.isSymbolicLink()) return undefined;
-    return { type: 'symlink', ...common, target: readlinkSync(absolute) };
+    const disk = type === 'directory' ? this.#paths.diskOf(parent, absolute, stats) : parent.disk;
+    const located = disk === undefined ? entry : { ...entry, disk };
+    return type === 'symlink' ? { ...located, target: readlinkSync(absolute) } : located;
+  }
+
+  isSettled(mtimeMs: number): boolean {
+    return Math.abs(msOfInstant(this.#c.clock.wallTime()) - mtimeMs) > MTIME_GRANULARITY_MS;
   }
 
   async readSmall(relative: string, bytesMax: number): Promise<Uint8Array | undefined> {
@@ -141,23 +142,13 @@ export class DiskFolder implements LocalFolder {
   }
 
   async *read(relative: string, expected: string): AsyncGenerator<Uint8Array, void> {
-    const file = await open(this.#check(relative, expected).absolute, READ | constants.O_NOFOLLOW);
-    try {
-      const check = async (): Promise<void> => {
-        if (stampOf(await file.stat({ bigint: true })) !== expected) throw new LocalChanged(relative);
-      };
-      await check();
-      for (;;) {
-        const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(FOLDER_READ_BYTES));
-        if (bytesRead === 0) break;
-        yield buffer.subarray(0, bytesRead);
-      }
-      await check();
-      // After a power failure, an emptied file would look like a change, and replace the good copy.
-      await file.datasync().catch(unlessCode(...CANNOT_SYNC));
-    } finally {
-      await file.close();
-    }
+    yield* readDurably(this.#check(relative, expected).absolute, (stats) => {
+      if (stampOf(stats) !== expected) throw new LocalChanged(relative);
+    });
+  }
+
+  async readPart(relative: string, offset: number, length: number): Promise<Uint8Array> {
+    return await readRange(this.#paths.entry(relative).absolute, offset, length);
   }
 
   /** The state directory for the entries of `parent`. That of the folder itself exists. */
@@ -186,20 +177,7 @@ export class DiskFolder implements LocalFolder {
     attributes: EntryAttributes,
   ): Promise<StagedFile> {
     const id = this.#newId(relative);
-    const file = await open(id, 'wx', 0o600);
-    try {
-      for await (const data of content) await file.writeFile(data);
-      await file.chmod(attributes.mode);
-      const seconds = utimesSeconds(attributes.mtimeMs);
-      await file.utimes(seconds, seconds);
-      // Otherwise, a power failure could leave an empty file, which would look like a change.
-      await file.sync();
-    } catch (thrown) {
-      rmSync(id, { force: true });
-      throw thrown;
-    } finally {
-      await file.close();
-    }
+    await writeDurably(id, content, attributes);
     return { id };
   }
 
@@ -309,14 +287,27 @@ export class DiskFolder implements LocalFolder {
   }
 }
 
-/** Answers of file systems that have nothing to sync, or no way to do it. */
-const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
+const TYPES = new Map<number, LocalEntry['type']>([
+  [S_IFREG, 'file'],
+  [S_IFDIR, 'directory'],
+  [S_IFLNK, 'symlink'],
+]);
+
+/** Names as bytes cost a buffer each. Only a name that is not valid UTF-8 needs them. */
+async function direntsOf(directory: string): Promise<Dirent<string | Buffer>[]> {
+  // On a disk that stores no types, Node.js looks each name up, and fails at an invalid one.
+  const dirents = await readdir(directory, { withFileTypes: true }).catch(unlessCode('ENOENT'));
+  if (dirents?.every(({ name }) => !name.includes('\ufffd')) === true) return dirents;
+  return await readdir(directory, { encoding: 'buffer', withFileTypes: true });
+}
 
 const codeOf = (thrown: unknown): string | undefined => (thrown as NodeJS.ErrnoException).code;
 
 function shownMode(absolute: string, stats: BigIntStats): number {
-  const mode = Number(stats.mode) & 0o777;
-  return stats.isSymbolicLink() ? mode : localModeWithoutList(Buffer.from(absolute), mode);
+  const mode = Number(stats.mode);
+  return (mode & S_IFMT) === S_IFLNK
+    ? mode & 0o777
+    : localModeWithoutList(Buffer.from(absolute), mode & 0o777);
 }
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>

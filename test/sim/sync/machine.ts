@@ -139,6 +139,7 @@ export class Process {
     return new Proxy<LocalFolder>(folder, {
       get: (_, name: keyof LocalFolder) => {
         const method = (careless[name] ?? folder[name]) as (...args: unknown[]) => unknown;
+        if (name === 'isSettled') return method.bind(folder);
         if (name === 'read') {
           return async function* (...args: unknown[]) {
             await before();

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { TestContext } from 'node:test';
 import { Files } from '../../../src/client/files/files.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
-import { FolderSync, type SyncResult } from '../../../src/sync/sync.ts';
+import { FolderSync, type SyncOptions, type SyncResult } from '../../../src/sync/sync.ts';
 import type { Cluster } from '../mount/vfs-fixture.ts';
 import { DiskFixture } from './disk-fixture.ts';
 import { MemoryMap } from './memory-map.ts';
@@ -22,7 +22,7 @@ const GIT_ENVIRONMENT = {
 
 /** A real folder that is synced with the root of a cluster in memory. */
 export class DiskLaptop extends DiskFixture {
-  readonly #index = new MemoryMap<SyncedEntry>();
+  readonly index = new MemoryMap<SyncedEntry>();
   readonly #files: Files;
 
   constructor(t: TestContext, cluster: Cluster) {
@@ -36,16 +36,16 @@ export class DiskLaptop extends DiskFixture {
     writeFileSync(this.at(name), content);
   }
 
-  sync(): FolderSync {
+  sync(options: Partial<SyncOptions> = {}): FolderSync {
     const history = { continues: () => true, record: () => undefined };
     const components = {
       files: this.#files,
       local: this.open(),
-      index: this.#index,
+      index: this.index,
       history,
       clock: this.clock,
     };
-    return new FolderSync(components, { root: '', host: 'my laptop' });
+    return new FolderSync(components, { root: '', host: 'my laptop', ...options });
   }
 
   async run(): Promise<SyncResult> {

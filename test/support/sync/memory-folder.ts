@@ -145,6 +145,10 @@ export class MemoryFolder implements LocalFolder {
     return new Map(paths.map((path) => [path.slice(path.lastIndexOf('/') + 1), this.entry(path)!]));
   }
 
+  isSettled(): boolean {
+    return true;
+  }
+
   entry(path: string): LocalEntry | undefined {
     const node = this.nodes.get(path);
     if (node === undefined) return undefined;
@@ -195,6 +199,11 @@ export class MemoryFolder implements LocalFolder {
     this.#check(path, expected);
     yield encoder.encode(this.nodes.get(path)!.content);
     this.#check(path, expected);
+  }
+
+  async readPart(path: string, offset: number, length: number): Promise<Uint8Array> {
+    this.#reach(path);
+    return encoder.encode(this.nodes.get(path)?.content).subarray(offset, offset + length);
   }
 
   async stage(

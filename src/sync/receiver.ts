@@ -1,0 +1,100 @@
+import { firstIndexWhere } from '../base/bisect.ts';
+import { FsError } from '../base/errno.ts';
+import { versionOf } from '../client/files/file-info.ts';
+import type { Files } from '../client/files/files.ts';
+import type { OpenFile } from '../client/files/open-file.ts';
+import type { LocalFolder, StagedFile } from '../ports/local-folder.ts';
+import { blockPartsOf, type SharedRange, sharedRanges } from './blocks.ts';
+import type { RemoteEntry, SyncedEntry } from './entries.ts';
+import { PIECED_FILE_BYTES_MIN } from './limits.ts';
+import { type ContentDigest, Digester, decodePieces, type Piece, pieceId } from './pieces.ts';
+
+interface Components {
+  readonly files: Files;
+  readonly local: Pick<LocalFolder, 'stage' | 'discard' | 'readPart'>;
+}
+
+export interface Received {
+  readonly staged: StagedFile;
+  readonly content: ContentDigest;
+  /** The new content begins with the whole old one. */
+  readonly containsOld: boolean;
+}
+
+/**
+ * Stores a file of the cluster beside the folder's files. Throws EAGAIN if it changes meanwhile.
+ * `old` is the row of the local file at `path`. Content that this file has is not fetched.
+ */
+export async function receive(
+  { files, local }: Components,
+  path: string,
+  remote: RemoteEntry,
+  old?: SyncedEntry,
+): Promise<Received> {
+  await using file = await files.open(path);
+  const check = async (): Promise<void> => {
+    if (versionOf(await file.attributes()) !== remote.version) {
+      throw new FsError('EAGAIN', `${path} has changed`);
+    }
+  };
+  await check();
+  const blocks = remote.size < PIECED_FILE_BYTES_MIN ? undefined : await blockPartsOf(file, remote);
+  const digester = new Digester(remote.size, old?.size);
+  const ranges = blocks && old?.blocks && sharedRanges(old.blocks, blocks);
+  const content =
+    ranges === undefined || old?.pieces === undefined
+      ? file.stream(0, remote.size)
+      : assembled(file, remote.size, ranges, new OldFile(local, path, decodePieces(old.pieces)));
+  const staged = await local.stage(path, digester.through(content), remote);
+  try {
+    // Programs may write to the file in place. Then the bytes that were read belong to no version.
+    await check();
+  } catch (thrown) {
+    await local.discard(staged);
+    throw thrown;
+  }
+  const containsOld = old?.hash !== undefined && digester.startHash === old.hash;
+  return { staged, content: { ...digester.result(), ...(blocks && { blocks }) }, containsOld };
+}
+
+async function* assembled(
+  file: OpenFile,
+  size: number,
+  ranges: readonly SharedRange[],
+  old: OldFile,
+): AsyncGenerator<Uint8Array, void> {
+  let at = 0;
+  for (const { offset, length, from } of ranges) {
+    yield* file.stream(at, offset);
+    at = offset;
+    for await (const data of old.read(from, from + length)) {
+      at += data.length;
+      yield data;
+    }
+  }
+  yield* file.stream(at, size);
+}
+
+/** The local file that a download replaces. */
+class OldFile {
+  readonly #local: Components['local'];
+  readonly #path: string;
+  readonly #pieces: readonly Piece[];
+
+  constructor(local: Components['local'], path: string, pieces: readonly Piece[]) {
+    this.#local = local;
+    this.#path = path;
+    this.#pieces = pieces;
+  }
+
+  /** Ends early at a piece that is not what the index says, so damage does not reach the new file. */
+  async *read(start: number, end: number): AsyncGenerator<Uint8Array, void> {
+    const first = firstIndexWhere(this.#pieces, ({ offset }) => offset > start) - 1;
+    for (let i = first; (this.#pieces[i]?.offset ?? end) < end; i++) {
+      const { offset, length, id } = this.#pieces[i]!;
+      const data = await this.#local.readPart(this.#path, offset, length);
+      if (pieceId(data) !== id) return;
+      yield data.subarray(Math.max(0, start - offset), end - offset);
+    }
+  }
+}
