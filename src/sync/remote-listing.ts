@@ -4,9 +4,14 @@ import type { Files, NamedFile } from '../client/files/files.ts';
 import type { Listing, Unsyncable } from '../ports/local-folder.ts';
 import type { RemoteEntry } from './entries.ts';
 
-export async function listRemote(files: Files, directory: string): Promise<Listing<RemoteEntry>> {
+/** `onUnlistedNames`: see `ListOptions`. */
+export async function listRemote(
+  files: Files,
+  directory: string,
+  onUnlistedNames?: () => void,
+): Promise<Listing<RemoteEntry>> {
   const entries = new Map<string, RemoteEntry | Unsyncable>();
-  for await (const file of files.list(directory)) {
+  for await (const file of files.list(directory, { onUnlistedNames })) {
     // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
     if (entries.get(file.name)?.type === 'unsyncable') continue;
     const entry = entryOf(file, await files.mayRead(file));

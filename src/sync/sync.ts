@@ -27,7 +27,7 @@ export interface SyncComponents {
   readonly local: LocalFolder;
   readonly index: PersistentMap<SyncedEntry>;
   readonly history: SyncHistory;
-  /** For a folder that is synced again and again. Without it, each scan walks the cluster. */
+  /** The listings of earlier scans. Without them, each scan walks the cluster. */
   readonly kept?: RemoteTree | undefined;
   readonly clock: Pick<Clock, 'wallTime'>;
 }
@@ -64,6 +64,8 @@ export class TooManyDeletions extends SyncRefused {
   }
 }
 
+type Remote = NonNullable<ScanSources['remote']>;
+
 const UNFINISHED: SkippedName = { path: '.', reason: 'files keep changing; sync again' };
 
 /** Keeps a local folder and a directory of the cluster in step. */
@@ -84,14 +86,14 @@ export class FolderSync {
     return { steps: inOrder(steps, trees.repositories).flat(), problems: [...trees.skipped, ...problems] };
   }
 
-  async #remote(): Promise<NonNullable<ScanSources['remote']>> {
+  async #remote(): Promise<Remote> {
     const followingLinks = await this.#c.files.below(this.#options.root);
     return { followingLinks, strict: await followingLinks.below('/', { followLinks: false }) };
   }
 
   async #scan(remote: ScanSources['remote'], synced: SyncedTree): Promise<Scan> {
     const { local, kept } = this.#c;
-    if (remote !== undefined) await kept?.refresh(remote.strict);
+    if (remote !== undefined) await kept?.refresh(remote.strict, synced);
     return await scan({ local, remote, kept, synced, forgetDisks: this.#options.forgetDisks === true });
   }
 
@@ -102,15 +104,19 @@ export class FolderSync {
   async run(): Promise<SyncResult> {
     const rounds: Round[] = [];
     let problems: SkippedName[] = [];
+    let tree: Files | undefined;
     let again = true;
     let idle = 0;
     for (let count = 0; again && count < ROUNDS_MAX && this.#options.signal?.aborted !== true; count++) {
-      const prepared = await this.#prepare();
+      const remote = await this.#remote();
+      tree = remote.strict;
+      const prepared = await this.#prepare(remote);
       if (prepared === undefined) continue;
       const { trees, next, round } = prepared;
-      // The journal can miss a file with names in very many directories.
-      for (const { path } of next.steps) this.#c.kept?.doubt(path);
+      // A listing that is older than a row would look like a deletion.
+      for (const { path } of next.steps.filter(changesCluster)) this.#c.kept?.doubt(path);
       await round.run(next.steps);
+      for (const { path } of round.problems) this.#c.kept?.doubt(path);
       rounds.push(round);
       problems = [...trees.skipped, ...next.problems, ...round.problems];
       const overtaken = trees.overtaken || round.overtaken;
@@ -118,9 +124,14 @@ export class FolderSync {
       if (round.done.length === 0) again = overtaken && ++idle === 1;
       else again = overtaken || next.again || trees.patternsDiffer || round.conflicts.length > 0;
     }
-    await this.#c.index.flush();
+    const { index, kept } = this.#c;
+    await index.flush();
+    const steps = rounds.flatMap(({ done }) => done);
+    if (tree !== undefined && this.#options.signal?.aborted !== true) {
+      await kept?.save(tree, index.entries, steps.filter(changesCluster).length);
+    }
     return {
-      steps: rounds.flatMap(({ done }) => done),
+      steps,
       conflicts: rounds.flatMap(({ conflicts }) => conflicts),
       problems: again && problems.length === 0 ? [UNFINISHED] : problems,
       sentBytes: rounds.reduce((sum, { sentBytes }) => sum + sentBytes, 0),
@@ -128,12 +139,12 @@ export class FolderSync {
   }
 
   /** Undefined if the cluster was restored during the scan. */
-  async #prepare(): Promise<{ trees: Scan; next: Plan; round: Round } | undefined> {
-    const { index, history } = this.#c;
-    const remote = await this.#remote();
+  async #prepare(remote: Remote): Promise<{ trees: Scan; next: Plan; round: Round } | undefined> {
+    const { index, history, kept } = this.#c;
     if (!history.continues()) {
       // Without an index, a sync keeps both sides. After a crash here, the restore is found again.
       await index.clear();
+      kept?.forget();
       history.record();
       this.#options.onRecovery?.();
     }
@@ -148,6 +159,9 @@ export class FolderSync {
     return { trees, next, round: new Round({ ...this.#c, files: remote.strict }, trees, this.#options) };
   }
 }
+
+const changesCluster = ({ action }: Step): boolean =>
+  action === 'upload' || action === 'remove-remote' || action === 'move-remote';
 
 /** `git gc` replaces many objects by one pack. Such objects are not counted. */
 function refuseManyDeletions({ synced, repositories }: Scan, { steps }: Plan): void {

@@ -5,6 +5,8 @@ import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
 import { R_OK, X_OK } from '../../core/access/permission.ts';
+import { textOfIdentity } from '../../core/access/person.ts';
+import { hasUnlistedNames } from '../../core/namespace/names.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { listAll } from '../vfs/listing.ts';
@@ -48,6 +50,12 @@ export type { NamedFile, WalkedFile } from './walk-tree.ts';
 
 export interface ListOptions extends CallOptions, PastListOptions {
   readonly after?: string | Uint8Array | undefined;
+  /**
+   * Called if a file has names in so many directories that `changes` may miss this one.
+   *
+   * @internal
+   */
+  readonly onUnlistedNames?: (() => void) | undefined;
 }
 
 export interface WriteFileOptions extends CallOptions {
@@ -123,6 +131,16 @@ export class Files {
     this.changes = new Changes(tree);
   }
 
+  /**
+   * Names the user and the groups whose permissions apply. Empty for root.
+   *
+   * @internal
+   */
+  get reader(): string {
+    const user = this.#tree.person?.user;
+    return user === undefined ? '' : textOfIdentity(user);
+  }
+
   #ctx({ signal }: CallOptions = {}): OpContext {
     return { caller: this.#caller, signal };
   }
@@ -190,11 +208,15 @@ export class Files {
     }
   }
 
-  async *#list(ino: number, path: Uint8Array, { signal, onGap }: ListOptions, after = EMPTY_BYTES): Listing {
+  async *#list(ino: number, path: Uint8Array, wanted: ListOptions, after = EMPTY_BYTES): Listing {
+    const { signal, onGap, onUnlistedNames } = wanted;
     const tell = onGap && ((name: Uint8Array): void => onGap(pathBelow(path, name)));
     const options = { limit: LIST_ENTRIES, after, signal, onGap: tell };
     for await (const part of listAll(this.#tree.meta, ino as Ino, options)) {
       countRead(this.#tree, ino);
+      if (onUnlistedNames && part.some(({ attr }) => !isDirectory(attr) && hasUnlistedNames(attr))) {
+        onUnlistedNames();
+      }
       yield part.map(({ name, attr }) => ({ name: textOf(name), rawName: name, ...infoOf(attr) }));
     }
   }

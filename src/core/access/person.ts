@@ -31,6 +31,12 @@ export function identityOf(uid: number, gid: number, groups: readonly number[] =
   return new KnownUser(uid, gid, groups);
 }
 
+/** Users of `identityOf` with the same text have the same permissions. */
+export function textOfIdentity(user: Identity): string {
+  const groups = user instanceof KnownUser ? [...user.groups] : [user.gid];
+  return `${user.uid}:${groups.sort((a, b) => a - b)}`;
+}
+
 /**
  * The user whose permissions a client has where no kernel names another one, as at a gateway or in
  * a command. Undefined: the client is root.

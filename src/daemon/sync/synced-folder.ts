@@ -13,9 +13,10 @@ import type { SyncedEntry } from '../../sync/entries.ts';
 import { SyncRefused } from '../../sync/failures.ts';
 import { TRASH_DAYS } from '../../sync/limits.ts';
 import { modeToFill } from '../../sync/plan.ts';
-import type { RemoteTree } from '../../sync/remote-tree.ts';
+import { RemoteTree } from '../../sync/remote-tree.ts';
 import type { Scan } from '../../sync/scan-types.ts';
 import { FolderSync, type SyncOptions, type SyncResult } from '../../sync/sync.ts';
+import { BookmarkFile } from './bookmark-file.ts';
 import { SyncPartner } from './sync-partner.ts';
 
 export interface SyncedFolderOptions extends Omit<SyncOptions, 'root' | 'host' | 'onScan'> {
@@ -87,7 +88,14 @@ export class SyncedFolder {
     return this.#options.mountPoints().filter(near).join('\0');
   }
 
-  #open(onScan?: (scan: Scan) => void, kept?: RemoteTree) {
+  /** A restored cluster may take the cursor of a bookmark for one of its own. */
+  #bookmarkedTree(): RemoteTree | undefined {
+    const { files, directory } = this;
+    if (this.#options.readOnly === true && !this.#partner.continuesIn(files.stamp)) return undefined;
+    return new RemoteTree(files, directory, this.#clock, new BookmarkFile(this.#state('bookmark.json')));
+  }
+
+  #open(onScan?: (scan: Scan) => void, kept = this.#bookmarkedTree()) {
     const { files } = this;
     const clock = this.#clock;
     const trash = new Trash(clock, this.#options.trashDays ?? TRASH_DAYS);

@@ -4,13 +4,14 @@ import type { Random } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
 import type { LocalFolder } from '../../../src/ports/local-folder.ts';
 import type { PersistentMap } from '../../../src/ports/persistent-map.ts';
+import type { Bookmark, BookmarkStore } from '../../../src/sync/bookmark.ts';
 import type { SyncedEntry } from '../../../src/sync/entries.ts';
 import { BadIgnoreFile } from '../../../src/sync/ignore-file.ts';
 import { RemoteTree } from '../../../src/sync/remote-tree.ts';
 import { FolderSync, type SyncResult } from '../../../src/sync/sync.ts';
 import type { Cluster } from '../../support/mount/vfs-fixture.ts';
 import { MemoryFolder } from '../../support/sync/memory-folder.ts';
-import { carelessFiles, carelessFolder, type Mistake } from './mistakes.ts';
+import { carelessBookmark, carelessFiles, carelessFolder, type Mistake } from './mistakes.ts';
 
 export const ROOT_PATH = '/shared';
 
@@ -18,7 +19,7 @@ export const ROOT_PATH = '/shared';
 export interface Servers {
   cluster: Cluster;
   epoch: number;
-  /** The syncs run on between their runs, and keep their listings. */
+  /** The cluster has a journal. */
   readonly watched: boolean;
   /** A connection that outlives the runs. */
   files?: Files;
@@ -32,6 +33,8 @@ export interface RunOptions {
   /** Called before each call that could crash. */
   readonly meanwhile: () => Promise<void>;
   readonly mistake: Mistake | undefined;
+  /** A new process begins at the bookmark. Otherwise, a watch goes on with its listings. */
+  readonly once: boolean;
 }
 
 /** A machine with a local folder. Each run of the sync is a process that may crash. */
@@ -44,6 +47,9 @@ export class Machine {
   /** The epoch that the index describes. */
   #epoch = 0;
   #kept: RemoteTree | undefined;
+  #bookmark: Bookmark | undefined;
+  /** Runs that have found a bookmark. */
+  resumed = 0;
 
   constructor(name: string, servers: Servers, random: Random) {
     this.name = name;
@@ -56,7 +62,20 @@ export class Machine {
     await this.#kept?.hasChanged(new AbortController().signal);
   }
 
-  #remoteTree(): RemoteTree {
+  #bookmarks(process: Process, mistake: Mistake | undefined): BookmarkStore {
+    return {
+      read: () => {
+        if (this.#bookmark !== undefined) this.resumed++;
+        return this.#bookmark && carelessBookmark(this.#bookmark, this.index, mistake);
+      },
+      write: (bookmark) => {
+        process.check();
+        this.#bookmark = structuredClone(bookmark);
+      },
+    };
+  }
+
+  #remoteTree(bookmarks?: BookmarkStore): RemoteTree {
     const servers = this.#servers;
     const files = {
       get changes() {
@@ -64,7 +83,7 @@ export class Machine {
       },
       watch: () => assert.fail('the scene decides when to sync'),
     };
-    return new RemoteTree(files, ROOT_PATH, { wallTime: () => ({ sec: 0, nsec: 0 }) });
+    return new RemoteTree(files, ROOT_PATH, { wallTime: () => ({ sec: 0, nsec: 0 }) }, bookmarks);
   }
 
   async sync(options: RunOptions): Promise<SyncResult | 'crashed' | 'refused'> {
@@ -81,9 +100,11 @@ export class Machine {
       },
     };
     const files = carelessFiles(new Files({ meta, files: vfs }, { uid: 0, gid: 0 }), options.mistake);
-    if (this.#servers.watched) this.#kept ??= this.#remoteTree();
+    if (options.once) this.#kept = undefined;
+    else if (this.#servers.watched) this.#kept ??= this.#remoteTree();
+    const kept = options.once ? this.#remoteTree(this.#bookmarks(process, options.mistake)) : this.#kept;
     const sync = new FolderSync(
-      { files, local: process.guard(this.folder), index, history, kept: this.#kept, clock: timers },
+      { files, local: process.guard(this.folder), index, history, kept, clock: timers },
       { root: ROOT_PATH, host: this.name, deleteMany: true },
     );
     try {

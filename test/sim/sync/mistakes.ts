@@ -1,6 +1,8 @@
 import type { Files } from '../../../src/client/files/files.ts';
 import { ChangesUpTo } from '../../../src/gen/ringfs/v1/journal.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../../../src/ports/local-folder.ts';
+import { type Bookmark, digestOf } from '../../../src/sync/bookmark.ts';
+import { parentOf, type SyncedTree } from '../../../src/sync/entries.ts';
 import type { MemoryFolder } from '../../support/sync/memory-folder.ts';
 
 const CALM = {
@@ -15,6 +17,7 @@ const CALM = {
   errors: 0,
   journal: 0,
   expiries: 0,
+  bookmarks: 0,
 };
 
 /**
@@ -36,6 +39,8 @@ export const MISTAKES = {
   'misses-writes': ['equal', { ...CALM, journal: 1 }],
   'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }],
   'waits-for-moments': ['equal', { ...CALM, journal: 1 }],
+  'trusts-the-index': ['equal', { ...CALM, journal: 1, bookmarks: 1, patterns: 0.5 }],
+  'resumes-after-expiry': ['equal', { ...CALM, journal: 1, bookmarks: 1, expiries: 0.4 }],
 } as const;
 
 export type Mistake = keyof typeof MISTAKES;
@@ -64,7 +69,7 @@ export function carelessChanges({ changes }: Files, mistake: Mistake | undefined
   changes.page = async (path, options) => {
     const upTo = mistake === 'waits-for-moments' ? ChangesUpTo.UNSPECIFIED : options.upTo;
     const found = await page(path, { ...options, upTo }).catch((thrown: unknown) => {
-      if (mistake !== 'skips-expired-changes') throw thrown;
+      if (mistake !== 'skips-expired-changes' && mistake !== 'resumes-after-expiry') throw thrown;
       return page(path, { ...options, since: '' });
     });
     return {
@@ -72,6 +77,20 @@ export function carelessChanges({ changes }: Files, mistake: Mistake | undefined
       changes: found.changes.filter(({ type }) => type !== 'modify' || mistake !== 'misses-writes'),
     };
   };
+}
+
+/** With the mistake, the rows of each directory pass for its listing. */
+export function carelessBookmark(
+  bookmark: Bookmark,
+  index: SyncedTree,
+  mistake: Mistake | undefined,
+): Bookmark {
+  if (mistake !== 'trusts-the-index') return bookmark;
+  const rowsIn = (directory: string) =>
+    [...index]
+      .filter(([path]) => parentOf(path) === directory)
+      .map(([path, row]) => [path.slice(path.lastIndexOf('/') + 1), { ...row, ...row.remote }] as const);
+  return { ...bookmark, listings: bookmark.listings.map(([at]) => [at, digestOf(new Map(rowsIn(at)))]) };
 }
 
 const withoutDisk = <E extends LocalEntry | Unsyncable>(entry: E): E => ({ ...entry, disk: undefined });

@@ -19,6 +19,8 @@ export const DEFAULTS = {
   errors: 0.1,
   /** Share of the seeds with history. Their syncs keep listings, and read the journal. */
   journal: 0.6,
+  /** Share of those syncs that begin at a stored bookmark. The others are watches. */
+  bookmarks: 0.6,
   /** Probability at each event that all cursors expire, or that history is off for a while. */
   expiries: 0.06,
 };

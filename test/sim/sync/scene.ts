@@ -40,6 +40,7 @@ export class Scene {
     unmounts: 0,
     errors: 0,
     expiries: 0,
+    bookmarks: 0,
   };
   readonly world: World;
   readonly options: SyncSimOptions;
@@ -52,6 +53,7 @@ export class Scene {
   readonly #servers: Servers;
   /** Of its own, so that the other events of a seed are the same without history. */
   readonly #journalLuck: Random;
+  readonly #bookmarkLuck: Random;
   #all!: Files;
   #shared!: Files;
 
@@ -62,6 +64,7 @@ export class Scene {
     this.users = new Users(world.random('users'));
     this.luck = world.random('events');
     this.#journalLuck = world.random('journal');
+    this.#bookmarkLuck = world.random('bookmarks');
     const watched = this.#journalLuck.next() < options.journal;
     this.#servers = { cluster: this.#newCluster(), epoch: 0, watched, processes: new Map() };
     this.machines = Array.from(
@@ -156,7 +159,9 @@ export class Scene {
       await this.change(this.pick(this.machines));
       await this.passTime();
     };
-    const result = await machine.sync({ crashAt, meanwhile, mistake });
+    const once = this.#servers.watched && this.#bookmarkLuck.next() < options.bookmarks;
+    const result = await machine.sync({ crashAt, meanwhile, mistake, once });
+    counts.bookmarks = this.machines.reduce((sum, { resumed }) => sum + resumed, 0);
     counts.syncs!++;
     await this.#checkBounds();
     if (typeof result === 'string') {

@@ -32,6 +32,7 @@ describe('folders that are synced with a simulated cluster', () => {
       'unmounts',
       'errors',
       'expiries',
+      'bookmarks',
     ]) {
       assert.ok((total[name] ?? 0) > SEEDS / 2, `${name}: ${total[name]}`);
     }

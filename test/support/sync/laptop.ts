@@ -12,7 +12,7 @@ export class Laptop {
   readonly folder = new MemoryFolder();
   readonly index = new MemoryMap<SyncedEntry>();
   readonly mount: Mount;
-  readonly files: Files;
+  files: Files;
   kept: RemoteTree | undefined;
 
   constructor(cluster: Cluster) {

@@ -37,7 +37,7 @@ describe('a sync that keeps its listings', () => {
     assert.deepEqual(await run(), [[], 0]);
     await other.write('/shared/3/deep/f', 'new');
     await other.write('/elsewhere', 'new');
-    assert.deepEqual(await run(), [['download 3/deep/f'], 2]);
+    assert.deepEqual(await run(), [['download 3/deep/f'], 1]);
   });
 
   it('walks the tree if its cursor has expired, after an hour, and if another directory has the path', async () => {
