@@ -87,7 +87,7 @@ class OldFile {
     this.#pieces = pieces;
   }
 
-  /** Ends early at a piece that is not what the index says, so damage does not reach the new file. */
+  /** Ends early at a piece that differs from the index, so no damage reaches the new file. */
   async *read(start: number, end: number): AsyncGenerator<Uint8Array, void> {
     const first = firstIndexWhere(this.#pieces, ({ offset }) => offset > start) - 1;
     for (let i = first; (this.#pieces[i]?.offset ?? end) < end; i++) {

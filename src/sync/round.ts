@@ -1,4 +1,6 @@
-import { forEachLimited, Semaphore } from '../base/async.ts';
+import { Semaphore, TaskGroup } from '../base/async.ts';
+import { inoOfVersion } from '../client/files/file-info.ts';
+import type { ListedFile } from '../client/files/listed-reads.ts';
 import type { SkippedName } from '../ports/local-folder.ts';
 import { childOf } from './entries.ts';
 import { Executor, type ExecutorComponents } from './executor.ts';
@@ -86,18 +88,27 @@ export class Round {
     const { onProgress, signal } = this.#options;
     const waiting = new Set(this.#incomplete);
     const memory = new Semaphore(TRANSFER_BYTES_MAX);
-    let hasFailed = false;
-    const run = async (step: Step): Promise<void> => {
+    const tasks = new TaskGroup(STEPS_MAX);
+    const entries = group.map((step) => ({ step, ...this.#fetchedBy(step) }));
+    for await (const { step } of this.#c.files.prefetching(entries)) {
       const repository = repositoryOf(step.path, this.#scan.repositories);
-      if (signal?.aborted === true || hasFailed) return;
-      if (repository !== undefined && waiting.has(repository)) return;
-      onProgress?.(this.done.length, total, step.path);
-      await this.#runStep(step, repository).catch((thrown: unknown) => {
-        hasFailed = true;
-        throw thrown;
+      if (repository !== undefined && waiting.has(repository)) continue;
+      const bytes = heldBytes(step);
+      await memory.acquire(bytes);
+      if (signal?.aborted === true) break;
+      await tasks.start(() => {
+        onProgress?.(this.done.length, total, step.path);
+        return this.#runStep(step, repository).finally(() => memory.release(bytes));
       });
-    };
-    await forEachLimited(group, STEPS_MAX, (step) => memory.run(() => run(step), heldBytes(step)));
+    }
+    await tasks.finish();
+  }
+
+  /** The file of the cluster that a step reads from its start. A large one may be mostly here. */
+  #fetchedBy(step: Step): ListedFile {
+    if (!receives(step) || this.#scan.synced.get(step.path)?.blocks !== undefined) return NO_FILE;
+    const { type, size, version } = step.remote;
+    return { type, size, ino: inoOfVersion(version) };
   }
 
   async #runStep(step: Step, repository: string | undefined): Promise<void> {
@@ -119,8 +130,12 @@ export class Round {
   }
 }
 
+const NO_FILE: ListedFile = { type: 'file', size: 0, ino: 0 };
+
+const receives = (step: Step): step is Extract<Step, { action: 'download' | 'reconcile' }> =>
+  step.action === 'download' || step.action === 'reconcile';
+
 function heldBytes(step: Step): number {
   if (step.action === 'upload') return Math.min(step.local.size, STREAM_BYTES);
-  const receives = step.action === 'download' || step.action === 'reconcile';
-  return receives ? Math.min(step.remote.size, STREAM_BYTES) : 0;
+  return receives(step) ? Math.min(step.remote.size, STREAM_BYTES) : 0;
 }

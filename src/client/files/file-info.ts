@@ -50,6 +50,8 @@ export const fileTypeOf = (mode: number): FileType => TYPES[(mode & S_IFMT) as k
 export const versionOf = ({ ino, dataVersion }: Pick<Attr, 'ino' | 'dataVersion'>): string =>
   `${ino.toString(16)}-${dataVersion.toString(16)}`;
 
+export const inoOfVersion = (version: string): number => Number.parseInt(version, 16);
+
 /** What is known of a file, directory or link. */
 export interface FileInfo {
   readonly type: FileType;

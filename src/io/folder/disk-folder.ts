@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
 import { modeAfterChmod, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG } from '../../base/posix.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -30,6 +31,7 @@ import {
   type Unsyncable,
 } from '../../ports/local-folder.ts';
 import { MTIME_GRANULARITY_MS } from '../limits.ts';
+import { type DiskCalls, diskCallsFor } from '../os/disk-calls.ts';
 import { localModeWithoutList, passOnRights } from '../os/local-rights.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { unlessCode } from '../os/system-errors.ts';
@@ -56,6 +58,8 @@ export class DiskFolder implements LocalFolder {
   readonly #states = new Set<string>();
   /** The directories for incomplete files that this object has emptied. */
   readonly #incoming = new Set<string>();
+  /** By the mount point of each disk. */
+  readonly #calls = new Map<string | undefined, Promise<DiskCalls>>();
   #staged = 0;
 
   constructor(root: string, components: DiskFolderComponents) {
@@ -142,13 +146,19 @@ export class DiskFolder implements LocalFolder {
   }
 
   async *read(relative: string, expected: string): AsyncGenerator<Uint8Array, void> {
-    yield* readDurably(this.#check(relative, expected).absolute, (stats) => {
+    const { parent, absolute } = this.#check(relative, expected);
+    yield* readDurably(await this.#callsIn(parent), absolute, (stats) => {
       if (stampOf(stats) !== expected) throw new LocalChanged(relative);
     });
   }
 
   async readPart(relative: string, offset: number, length: number): Promise<Uint8Array> {
-    return await readRange(this.#paths.entry(relative).absolute, offset, length);
+    const { parent, absolute } = this.#paths.entry(relative);
+    return await readRange(await this.#callsIn(parent), absolute, offset, length);
+  }
+
+  #callsIn({ disk, absolute }: Reached): Promise<DiskCalls> {
+    return getOrInsert(this.#calls, disk?.path, () => diskCallsFor(absolute));
   }
 
   /** The state directory for the entries of `parent`. That of the folder itself exists. */
@@ -158,8 +168,7 @@ export class DiskFolder implements LocalFolder {
     return state;
   }
 
-  #newId(relative: string): string {
-    const { parent } = this.#paths.entry(relative);
+  #newId(parent: Reached): string {
     const name = parent.disk === undefined ? 'incoming' : `incoming-${this.#paths.id}`;
     const incoming = path.join(this.#state(parent), name);
     if (!this.#incoming.has(incoming)) {
@@ -176,8 +185,9 @@ export class DiskFolder implements LocalFolder {
     content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     attributes: EntryAttributes,
   ): Promise<StagedFile> {
-    const id = this.#newId(relative);
-    await writeDurably(id, content, attributes);
+    const { parent } = this.#paths.entry(relative);
+    const id = this.#newId(parent);
+    await writeDurably(await this.#callsIn(parent), id, content, attributes);
     return { id };
   }
 
@@ -239,7 +249,7 @@ export class DiskFolder implements LocalFolder {
   }
 
   async symlink(target: string, relative: string, old: Replaced | undefined): Promise<LocalEntry> {
-    const id = this.#newId(relative);
+    const id = this.#newId(this.#paths.entry(relative).parent);
     symlinkSync(target, id);
     try {
       return await this.place({ id }, relative, old);

@@ -1,30 +1,13 @@
-import {
-  type BigIntStats,
-  closeSync,
-  constants,
-  fchmodSync,
-  fdatasync,
-  fstatSync,
-  fsync,
-  futimesSync,
-  openSync,
-  read,
-  rmSync,
-  write,
-} from 'node:fs';
+import { type BigIntStats, constants, fdatasync, fsync, read, rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { utimesSeconds } from '../../base/instant.ts';
 import type { EntryAttributes } from '../../ports/local-folder.ts';
 import { FOLDER_READ_BYTES } from '../limits.ts';
+import type { DiskCalls } from '../os/disk-calls.ts';
 import { unlessCode } from '../os/system-errors.ts';
 
-/**
- * Reads and writes the files of a synced folder. Only calls that wait for a disk use the thread
- * pool. For the others, the way there and back would cost more than the call.
- */
-
+/** These calls wait for the device on every file system, so they use the thread pool. */
 const readAsync = promisify(read);
-const writeAsync = promisify(write);
 const fsyncAsync = promisify(fsync);
 const fdatasyncAsync = promisify(fdatasync);
 
@@ -36,12 +19,13 @@ export const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
 
 /** `check` gets the state of the file before the first read and after the last one. */
 export async function* readDurably(
+  disk: DiskCalls,
   file: string,
   check: (stats: BigIntStats) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  const descriptor = openSync(file, READ | constants.O_NOFOLLOW);
+  const descriptor = await disk.open(file, READ | constants.O_NOFOLLOW);
   try {
-    const stats = fstatSync(descriptor, { bigint: true });
+    const stats = await disk.fstat(descriptor);
     check(stats);
     for (let left = Number(stats.size); ; ) {
       // With one byte more than is left, the last read also shows the end of the file.
@@ -51,43 +35,47 @@ export async function* readDurably(
       left -= bytesRead;
       if (bytesRead === 0 || (left === 0 && bytesRead < wanted)) break;
     }
-    check(fstatSync(descriptor, { bigint: true }));
+    check(await disk.fstat(descriptor));
     // After a power failure, an emptied file would look like a change, and replace the good copy.
     await fdatasyncAsync(descriptor).catch(unlessCode(...CANNOT_SYNC));
   } finally {
-    closeSync(descriptor);
+    await disk.close(descriptor);
   }
 }
 
-export async function readRange(file: string, offset: number, length: number): Promise<Uint8Array> {
-  const descriptor = openSync(file, READ | constants.O_NOFOLLOW);
+export async function readRange(
+  disk: DiskCalls,
+  file: string,
+  offset: number,
+  length: number,
+): Promise<Uint8Array> {
+  const descriptor = await disk.open(file, READ | constants.O_NOFOLLOW);
   try {
     const { bytesRead, buffer } = await readAsync(descriptor, Buffer.allocUnsafe(length), 0, length, offset);
     return buffer.subarray(0, bytesRead);
   } finally {
-    closeSync(descriptor);
+    await disk.close(descriptor);
   }
 }
 
 /** Creates a file. A failure leaves nothing behind. */
 export async function writeDurably(
+  disk: DiskCalls,
   file: string,
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   { mode, mtimeMs }: EntryAttributes,
 ): Promise<void> {
-  const descriptor = openSync(file, 'wx', 0o600);
+  const descriptor = await disk.open(file, 'wx', 0o600);
   try {
-    for await (const data of content) {
-      for (let at = 0; at < data.length; ) at += (await writeAsync(descriptor, data, at)).bytesWritten;
-    }
-    fchmodSync(descriptor, mode);
-    futimesSync(descriptor, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
+    for await (const data of content) await disk.write(descriptor, data);
+    await disk.fchmod(descriptor, mode);
+    await disk.futimes(descriptor, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
     // Otherwise, a power failure could leave an empty file, which would look like a change.
     await fsyncAsync(descriptor);
   } catch (thrown) {
     rmSync(file, { force: true });
     throw thrown;
   } finally {
-    closeSync(descriptor);
+    await disk.close(descriptor);
   }
 }

@@ -5,11 +5,13 @@ import { KIB } from '../../base/limits.ts';
 
 type Answer<T> = T | Promise<T>;
 
-/** The system calls that write a file. They throw the errors of Node.js. */
+/** The system calls that write a file, or open one. They throw the errors of Node.js. */
 export interface DiskCalls {
   /** Undefined after any error. */
   lstat(path: Buffer): Answer<fs.Stats | undefined>;
-  open(path: Buffer, flags: string, mode: number): Answer<number>;
+  open(path: Buffer | string, flags: string | number, mode?: number): Answer<number>;
+  fstat(fd: number): Answer<fs.BigIntStats>;
+  fchmod(fd: number, mode: number): Answer<void>;
   /** Writes all of `data` at the position of the descriptor. */
   write(fd: number, data: Uint8Array): Answer<void>;
   futimes(fd: number, atime: fs.TimeLike, mtime: fs.TimeLike): Answer<void>;
@@ -17,9 +19,13 @@ export interface DiskCalls {
   rename(from: Buffer, to: Buffer): Answer<void>;
 }
 
+const fstat = promisify(fs.fstat);
+
 const POOLED: DiskCalls = {
   lstat: (path) => fs.promises.lstat(path).catch(() => undefined),
   open: promisify(fs.open),
+  fstat: (fd) => fstat(fd, { bigint: true }),
+  fchmod: promisify(fs.fchmod),
   write: promisify(fs.writeFile),
   futimes: promisify(fs.futimes),
   close: promisify(fs.close),
@@ -38,6 +44,8 @@ const DIRECT: DiskCalls = {
     }
   },
   open: fs.openSync,
+  fstat: (fd) => fs.fstatSync(fd, { bigint: true }),
+  fchmod: fs.fchmodSync,
   write: (fd, data) =>
     data.length > DIRECT_WRITE_BYTES_MAX ? POOLED.write(fd, data) : fs.writeFileSync(fd, data),
   futimes: fs.futimesSync,
