@@ -166,7 +166,9 @@ export class ChordNode {
     this.nodeHeard(request.sender.nodeId);
     switch (request.body.kind) {
       case 'neighbors':
-        return this.#neighborsOf(target);
+        // A predecessor that stabilizes is alive, and needs no check.
+        if (sameMember(target.predecessor, request.sender)) this.#planPredecessorCheck(target);
+        return this.#neighborsOf(target, request.sender);
       case 'notify':
         this.#rectify(target, request.sender);
         return NO_REPLY;
@@ -337,7 +339,8 @@ export class ChordNode {
     const successors = knowsOnlyItself(asked, reply) ? [] : reply.successors;
     const told = reconcile(position, [asked, ...successors], this.#own.rules);
     const last = told.members.at(-1);
-    if (last === undefined || isSufficient(told, this.#own.rules)) return told;
+    const hasSegment = told.members.some((m) => m.nodeId === this.nodeId);
+    if (last === undefined || hasSegment || isSufficient(told, this.#own.rules)) return told;
     // A short list shows that the peer has not found all its places yet. If this node has found its
     // own, its old list still holds for the members after the last one in the new list.
     const known = node.placed ? node.successors.members : [];
@@ -407,8 +410,12 @@ export class ChordNode {
     }
   }
 
-  #checkPredecessor(node: VirtualNode): void {
+  #planPredecessorCheck(node: VirtualNode): void {
     node.checkPredecessorAt = this.#own.now + this.#limits.checkPredecessorTicks;
+  }
+
+  #checkPredecessor(node: VirtualNode): void {
+    this.#planPredecessorCheck(node);
     const { predecessor } = node;
     if (predecessor === undefined || this.#own.at(predecessor.position) !== undefined) return;
     this.#askNeighbors(node, predecessor, { kind: 'check', node, asked: predecessor });
@@ -470,11 +477,14 @@ export class ChordNode {
       this.#requests.send(member, member.position, node.self, { kind: 'neighbors' }, purpose);
       return;
     }
-    this.reply(this.#requests.add(purpose), this.#neighborsOf(local));
+    this.reply(this.#requests.add(purpose), this.#neighborsOf(local, node.self));
   }
 
-  #neighborsOf(node: VirtualNode): ChordReply {
-    const successors = this.#own.isReliable(node) ? node.successors.members : [];
+  /** The list ends with the next virtual node of the sender's machine, as its segment does. */
+  #neighborsOf(node: VirtualNode, sender: Member): ChordReply {
+    const all = this.#own.isReliable(node) ? node.successors.members : [];
+    const last = all.findIndex((m) => m.nodeId === sender.nodeId);
+    const successors = last < 0 ? all : all.slice(0, last + 1);
     return { ...NO_REPLY, predecessor: node.predecessor, successors };
   }
 }

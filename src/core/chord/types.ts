@@ -72,7 +72,7 @@ export interface ChordLimits {
 }
 
 /**
- * A tick is 100 ms. In a quiet ring, three machines with 32 virtual nodes then exchange about 17
+ * A tick is 100 ms. In a quiet ring, three machines with 32 virtual nodes then exchange about 11
  * messages a second.
  */
 export const CHORD_LIMITS: ChordLimits = {
