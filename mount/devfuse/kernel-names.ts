@@ -1,7 +1,7 @@
 import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
-import type { Timers } from '../../src/ports/clock.ts';
+import type { TimerHandle, Timers } from '../../src/ports/clock.ts';
 import type { Entry } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
 import { type GivenName, GivenNames, type NameValidity } from './given-names.ts';
@@ -25,7 +25,11 @@ export type CheckName = (given: GivenName) => Promise<boolean>;
 /** A change by a program of this machine, which the kernel has not applied to its caches yet. */
 interface OwnChange {
   readonly thread: number;
+  readonly inos: readonly number[];
   readonly answered: Promise<unknown>;
+  /** Looks for the thread in /proc, unless it asks again before. */
+  look?: TimerHandle;
+  isApplied: boolean;
 }
 
 /**
@@ -50,6 +54,8 @@ export class KernelNames {
   /** The names that each thread has asked for since its last pause. */
   readonly #asked = new LruMap<number, { names: number; lastMs: number }>(LISTING_THREADS_MAX);
   readonly #changes = new SetMap<number, OwnChange>();
+  /** The last of these changes of each thread. */
+  readonly #changeOf = new Map<number, OwnChange>();
   readonly #moves = new Set<{ readonly from: number; readonly to: number; isRecalled: boolean }>();
   #drop: DropAttributes | undefined;
 
@@ -159,14 +165,23 @@ export class KernelNames {
   /** Resolves when a GETATTR of `thread` may be answered. Undefined: at once. */
   passage(ino: number, thread: number, check: CheckName): Promise<unknown> | undefined {
     const cleared = this.#cleared(ino, check);
+    this.asked(thread);
     const changes = this.#changes.get(ino);
     if (changes === undefined) return cleared;
-    // A thread that asks again has applied its own change.
-    for (const change of changes) {
-      if (change.thread === thread && thread !== 0) this.#changes.remove(ino, change);
-    }
-    if (changes.size === 0) return cleared;
     return Promise.all([cleared, ...[...changes].map((change) => this.#applied(change))]);
+  }
+
+  /** `thread` sends a LOOKUP, a GETATTR or another change. So it has applied its last change. */
+  asked(thread: number): void {
+    const change = this.#changeOf.get(thread);
+    if (change !== undefined) this.#end(change);
+  }
+
+  #end(change: OwnChange): void {
+    change.isApplied = true;
+    change.look?.cancel();
+    for (const ino of change.inos) this.#changes.remove(ino, change);
+    if (this.#changeOf.get(change.thread) === change) this.#changeOf.delete(change.thread);
   }
 
   /**
@@ -180,28 +195,34 @@ export class KernelNames {
     isExclusive: (ino: number) => boolean,
     run: () => Promise<T>,
   ): Promise<T> {
+    this.asked(thread);
     if (this.#given.isEmpty || inos.every(isExclusive)) return run();
     const exposed = inos.filter((ino) => this.#given.concerns(ino));
     for (const ino of exposed) this.#drop?.(ino);
     const result = run();
     if (exposed.length === 0) return result;
-    const change = { thread, answered: Promise.allSettled([result]) };
+    const answered = Promise.allSettled([result]);
+    const change: OwnChange = { thread, inos: exposed, answered, isApplied: false };
     for (const ino of exposed) this.#changes.add(ino, change);
-    void change.answered.then(async () => {
-      await this.#timers.sleep(NAME_SWEEP_MS);
-      await this.#applied(change);
-      for (const ino of exposed) this.#changes.remove(ino, change);
+    // All threads of other PID namespaces have the number 0.
+    if (thread !== 0) this.#changeOf.set(thread, change);
+    const look = (): void => void this.#applied(change).then(() => this.#end(change));
+    void answered.then(() => {
+      if (!change.isApplied) change.look = this.#timers.after(NAME_SWEEP_MS, look);
     });
     return result;
   }
 
   /** Resolves when the thread has run after the reply. */
-  async #applied({ thread, answered }: OwnChange): Promise<void> {
+  async #applied(change: OwnChange): Promise<void> {
+    const { thread, answered } = change;
     await answered;
     // The reply is written in this turn of the event loop.
     await this.#timers.sleep(0);
     const before = this.#progress(thread);
-    while (before !== undefined && this.#progress(thread) === before) await this.#timers.sleep(NAME_POLL_MS);
+    while (before !== undefined && !change.isApplied && this.#progress(thread) === before) {
+      await this.#timers.sleep(NAME_POLL_MS);
+    }
   }
 
   /**

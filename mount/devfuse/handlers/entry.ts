@@ -56,6 +56,7 @@ interface Search {
 }
 
 export const lookup: Handler = (request, context) => {
+  context.names.asked(request.ctx.caller.pid);
   const name = decodeLookup(request.body);
   if (typeof name === 'string') return lookupInode(request, context, name);
   const begun = context.races.begin({ parent: request.ino, name }, request.update);

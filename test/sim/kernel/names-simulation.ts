@@ -87,6 +87,7 @@ export class NamesSimulation implements ModelMount {
   }
 
   lookup(thread: number, directory: number, name: string): AttrReply {
+    this.#context.names.asked(thread);
     const ino = this.#inoOf(directory, name);
     const entry = { parent: directory as Ino, name: bytes(name) };
     const validities = entryValidities(

@@ -209,6 +209,33 @@ for (const [delegated, expected] of [
   });
 }
 
+for (const [thread, asker, isApplied] of [
+  [THREAD, THREAD, true],
+  [THREAD, THREAD + 1, false],
+  [0, 0, false],
+] as const) {
+  test(`a request of thread ${asker} ${isApplied ? 'ends' : 'leaves'} the change of thread ${thread}`, async (t) => {
+    const timers = new VirtualTimers();
+    const progress = t.mock.fn((_thread: number) => undefined);
+    const given = new KernelNames(timers, progress);
+    given.start(() => true);
+    given.give(THREAD + 2, nameIn(DIRECTORY), FILE);
+    await given.changing(
+      [DIRECTORY],
+      thread,
+      () => false,
+      async () => undefined,
+    );
+    await timers.advance(1);
+    given.asked(asker);
+    assert.equal(given.keepsAttributes(DIRECTORY), isApplied);
+    await timers.advance(1_000);
+    assert.equal(given.keepsAttributes(DIRECTORY), true);
+    const looks = progress.mock.calls.filter((call) => call.arguments[0] === thread);
+    assert.equal(looks.length, isApplied ? 0 : 1, 'reads of /proc');
+  });
+}
+
 test('a directory whose names have expired without a wait soon gets names again', async () => {
   const { timers, names: given } = names({});
   given.give(THREAD, nameIn(DIRECTORY), FILE);
