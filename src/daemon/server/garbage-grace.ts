@@ -1,8 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import * as z from 'zod';
+import type { ServerId } from '../../base/ids.ts';
 import { crc32 } from '../../content/checksum.ts';
-import { callAdmin } from '../../io/grpc/admin-client.ts';
+import type { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
 import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { GarbageGrace, type StoredGrace } from '../../server/meta/grace/garbage-grace.ts';
@@ -52,11 +53,12 @@ export async function writeGrace(data: string, { chosenMs, history }: StoredGrac
 /** The grace period of a metadata server, composed with the disk and network of this machine. */
 export async function garbageGraceOf(
   replica: Replica,
+  transport: GrpcRaftTransport,
   { timers, logger }: Pick<RoleComponents, 'timers' | 'logger'>,
   { data, gcGraceMs, clusterId }: ServerOptions,
 ): Promise<GarbageGrace> {
   const askChosenMs = async (id: string, address: string): Promise<number | undefined> => {
-    const status = await callAdmin(address, 'status', {}, ASK_TIMEOUT_MS);
+    const status = await transport.statusOf(id as ServerId, address, ASK_TIMEOUT_MS);
     if (status.id !== id || status.clusterId !== clusterId) throw new Error(`${id} is not at ${address}`);
     return status.choices?.gcGraceMs;
   };

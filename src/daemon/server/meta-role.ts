@@ -130,7 +130,7 @@ export class MetaRole {
       { replica, timers, random, logger },
       { clientName: `packs at ${id}`, clusterId, replicas },
     );
-    const grace = await garbageGraceOf(replica, { timers, logger }, options);
+    const grace = await garbageGraceOf(replica, transport, { timers, logger }, options);
     const server = new MetaServer(
       {
         blocks,

@@ -35,30 +35,41 @@ export async function callAdmin<Name extends UnaryName>(
   timeoutMs: number,
   keys?: TlsKeys,
 ): Promise<ReplyOf<Name>> {
-  const method = UNARY[name];
   const opened = await open(address, keys);
-  const failed = (problem: string): Error => new Error(`${address}: ${problem}`);
   try {
-    return await new Promise<ReplyOf<Name>>((resolve, reject) => {
-      opened.client.makeUnaryRequest(
-        method.path,
-        method.requestSerialize,
-        method.responseDeserialize,
-        request,
-        { deadline: Date.now() + timeoutMs },
-        (error, reply) => {
-          if (error?.code === status.PERMISSION_DENIED) reject(new CallDenied(error.details));
-          else if (error?.code === status.UNIMPLEMENTED) {
-            reject(new CallUnknown(`${address}: ${error.details}`));
-          } else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
-          else if (reply === undefined) reject(failed('empty answer'));
-          else resolve(reply);
-        },
-      );
-    });
+    return await callAdminOver(opened, address, name, request, timeoutMs);
   } finally {
     opened.destroy();
   }
+}
+
+/** `callAdmin` over a connection to `address` that stays open. */
+export function callAdminOver<Name extends UnaryName>(
+  opened: OpenClient,
+  address: string,
+  name: Name,
+  request: RequestOf<Name>,
+  timeoutMs: number,
+): Promise<ReplyOf<Name>> {
+  const method = UNARY[name];
+  const failed = (problem: string): Error => new Error(`${address}: ${problem}`);
+  return new Promise<ReplyOf<Name>>((resolve, reject) => {
+    opened.client.makeUnaryRequest(
+      method.path,
+      method.requestSerialize,
+      method.responseDeserialize,
+      request,
+      { deadline: Date.now() + timeoutMs },
+      (error, reply) => {
+        if (error?.code === status.PERMISSION_DENIED) reject(new CallDenied(error.details));
+        else if (error?.code === status.UNIMPLEMENTED) {
+          reject(new CallUnknown(`${address}: ${error.details}`));
+        } else if (error !== null) opened.problem(error).then((problem) => reject(failed(problem)), reject);
+        else if (reply === undefined) reject(failed('empty answer'));
+        else resolve(reply);
+      },
+    );
+  });
 }
 
 /**

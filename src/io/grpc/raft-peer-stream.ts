@@ -69,6 +69,11 @@ export class PeerStream {
     return this.#accepted !== undefined;
   }
 
+  /** Undefined unless the peer has accepted the stream on it. */
+  get connection(): OpenClient | undefined {
+    return this.ready ? this.#connection : undefined;
+  }
+
   /** A server that is starting has no stream yet, and is not worth a wait. */
   probe(): PortProbe | undefined {
     return this.ready ? new PortProbe(this.#endpoints) : undefined;

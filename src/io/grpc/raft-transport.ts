@@ -9,6 +9,7 @@ import { type RaftMessage, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
 import type { PeerProbe, RaftTransport } from '../../ports/raft-transport.ts';
 import { MESSAGE_BYTES_MAX } from '../limits.ts';
+import { callAdmin, callAdminOver, type ReplyOf } from './admin-client.ts';
 import { deserializer, serializer } from './codec.ts';
 import { type PeerComponents, PeerStream } from './raft-peer-stream.ts';
 
@@ -62,6 +63,15 @@ export class GrpcRaftTransport implements RaftTransport {
 
   isConnected(id: ServerId): boolean {
     return this.#peers.get(id)?.stream.ready === true;
+  }
+
+  /** Asks the server `id` at `address`. A connection of Raft saves the handshake. */
+  statusOf(id: ServerId, address: string, timeoutMs: number): Promise<ReplyOf<'status'>> {
+    const peer = this.#peers.get(id);
+    const connection = peer?.address === address ? peer.stream.connection : undefined;
+    return connection === undefined
+      ? callAdmin(address, 'status', {}, timeoutMs)
+      : callAdminOver(connection, address, 'status', {}, timeoutMs);
   }
 
   probe(id: ServerId): PeerProbe | undefined {

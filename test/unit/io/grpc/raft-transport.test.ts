@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import net from 'node:net';
+import { pipeline } from 'node:stream';
 import { after, afterEach, before, describe, it } from 'node:test';
 import type { ServerId } from '../../../../src/base/ids.ts';
+import { ServerStatus } from '../../../../src/gen/ringfs/v1/admin.ts';
 import { RaftMessage, RaftMessageType, type SnapshotPart } from '../../../../src/gen/ringfs/v1/raft.ts';
 import { GrpcRaftTransport } from '../../../../src/io/grpc/raft-transport.ts';
-import { GrpcServer } from '../../../../src/io/grpc/server.ts';
+import { type AdminHandlers, GrpcServer } from '../../../../src/io/grpc/server.ts';
 import type { RaftReceiver } from '../../../../src/ports/raft-transport.ts';
 import { Events } from '../../../support/clock/events.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
@@ -74,6 +77,34 @@ async function untilConnected(transport: GrpcRaftTransport, receiver: Receiver):
 
 const indexes = (delivered: readonly Delivered[]): number[] =>
   delivered.map(({ index }) => index).filter((index) => index !== 0);
+
+describe('the status of a peer', () => {
+  it('comes over the connection of Raft, if there is one', async () => {
+    const receiver = new Receiver();
+    const server = new GrpcServer({ logger: new RecordingLogger() });
+    closers.push(() => server.close());
+    server.addRaft(receiver);
+    const status = async (): Promise<ServerStatus> => ({ ...ServerStatus.decode(new Uint8Array(0)), id: B });
+    server.addAdmin({ status } as AdminHandlers);
+    const port = await server.listen('127.0.0.1:0');
+    let connections = 0;
+    const proxy = net.createServer((socket) => {
+      connections++;
+      pipeline(socket, net.connect(port, '127.0.0.1'), socket, () => undefined);
+    });
+    closers.push(() => proxy.close());
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    const proxyPort = (proxy.address() as net.AddressInfo).port;
+    const transport = transportTo(proxyPort);
+    await untilConnected(transport, receiver);
+    const ask = async (): Promise<string> =>
+      (await transport.statusOf(B, `127.0.0.1:${proxyPort}`, 60_000)).id;
+    const before = connections;
+    assert.deepEqual([await ask(), await ask(), connections - before], [B, B, 0]);
+    transport.removePeer(B);
+    assert.deepEqual([await ask(), connections - before], [B, 1]);
+  });
+});
 
 describe('invalid input', () => {
   it('an invalid address counts as a silent peer, until the peer gets a valid one', async () => {
