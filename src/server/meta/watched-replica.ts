@@ -15,7 +15,7 @@ export function watchedReplica(
   if (parts?.replica.started !== true) return undefined;
   const { replica, server } = parts;
   return {
-    leadTerm: () => (replica.isLeader() ? replica.status().term : undefined),
+    leadTerm: () => replica.leadTerm(),
     members: () => replica.members(),
     followers: () => {
       const { peers, voters } = replica.status();

@@ -66,7 +66,7 @@ export class PeerRoute {
 
   /** The member names `address` as its own. News is tried at once if nothing else works. */
   announce(address: string): void {
-    if (!isUsable(address) || address === this.#announced) return;
+    if (address === this.#announced || !isUsable(address)) return;
     this.#announced = address;
     this.#patienceTicks = PATIENCE_TICKS_MIN;
     if (this.#failingTicks >= PATIENCE_TICKS_MIN && address !== this.inUse) this.#use(address);

@@ -233,7 +233,12 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   isLeader(): boolean {
-    return this.#running?.leadership.term !== undefined;
+    return this.leadTerm() !== undefined;
+  }
+
+  /** The term in which this replica leads. Undefined if it does not. */
+  leadTerm(): number | undefined {
+    return this.#running?.leadership.term;
   }
 
   leaseValid(): boolean {

@@ -172,9 +172,12 @@ export class ReadyLoop {
       // Messages leave at the end of this turn, and the commit waits longer for them than for this
       // disk.
       if (this.#c.nextTurn !== undefined && leadership.standing.role === 'leader') await this.#c.nextTurn();
-      applyLoop.prefetch(ready.entries);
       failpoint('before-persist');
-      await this.#persist(ready.entries, hardState);
+      const persisted = this.#persist(ready.entries, hardState);
+      // The rows are loaded while the disk works. If that throws, the replica stops in any case.
+      persisted.catch(() => undefined);
+      applyLoop.prefetch(ready.entries);
+      await persisted;
       failpoint('after-persist');
       this.#send(ready.messages.filter((m) => !isEarly(m)));
       applyLoop.enqueue(ready.committedEntries.filter((e) => e.index >= stableEnd));
