@@ -43,6 +43,8 @@ export const LEVEL = {
   permissions: 7,
   /** The same level: one operation replaces all content of a file. */
   wholeContent: 7,
+  /** The same level: the commit that makes a file can write its content record. */
+  boundRecords: 7,
   /** The same level: an invitation wraps its content key, and drops it when it closes. */
   wrappedKeys: 7,
 } as const;

@@ -128,6 +128,7 @@ const op = oneOf<OpBody>({
     value: judgedLater,
     flags: judgedLater,
     clearSgid: free,
+    bindsRecord: free,
   }),
   removeXattr: message({ ino: judgedLater, name: judgedLater }),
   copyRange: message({

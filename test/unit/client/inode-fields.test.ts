@@ -89,7 +89,8 @@ const FIELDS_OF_OPERATIONS = words(`
   RemoveDir.parent RemoveXattr.ino RemoveXattr.name Rename.flags Rename.name Rename.newName Rename.newParent
   Rename.parent SetAttr.atime SetAttr.clearSuidSgid SetAttr.ctime SetAttr.gid SetAttr.ino SetAttr.mode
   SetAttr.mtime SetAttr.size SetAttr.uid SetLock.flock SetLock.ino SetLock.owner SetLock.pid SetLock.range
-  SetLock.ticket SetLock.type SetXattr.clearSgid SetXattr.flags SetXattr.ino SetXattr.name SetXattr.value
+  SetLock.ticket SetLock.type
+  SetXattr.bindsRecord SetXattr.clearSgid SetXattr.flags SetXattr.ino SetXattr.name SetXattr.value
   Time.nsec Time.sec Unlink.name Unlink.parent Unnamed.linkable WriteExtents.clearSuidSgid
   WriteExtents.extents WriteExtents.ino WriteExtents.keepSize WriteExtents.keepTimes WriteExtents.mtime
   WriteExtents.whole`);

@@ -3,7 +3,9 @@ import { isDirectory, isSymlink, S_ISGID } from '../../../base/posix.ts';
 import type { Attr, OpResult, RemoveXattr, SetXattr } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { inodeKey, xattrNamesKey } from '../keys.ts';
+import { LEVEL } from '../level.ts';
 import { type InodeOperation, NONE } from '../operation.ts';
+import { boundRecord } from '../paths/content-record.ts';
 import { type AclKind, aclKindOf, hasAcl, isMinimal, modeOf, parseAcl } from '../posix-acl.ts';
 import { dropXattr, findXattr, putXattr, writeAcl } from '../xattrs.ts';
 
@@ -26,7 +28,9 @@ function set(ctx: CommitContext, op: SetXattr): OpResult {
   const { exists } = findXattr(ctx, attr.ino, op.name);
   if (exists && (op.flags & XATTR_CREATE) !== 0) fail('EEXIST');
   if (!exists && (op.flags & XATTR_REPLACE) !== 0) fail('ENODATA');
-  ctx.update(attr, { ...putXattr(ctx, attr.ino, op.name, op.value), ...ctx.ctime() }, false);
+  const binds = op.bindsRecord === true && ctx.level >= LEVEL.boundRecords;
+  const value = binds ? boundRecord(op.value, attr) : op.value;
+  ctx.update(attr, { ...putXattr(ctx, attr.ino, op.name, value), ...ctx.ctime() }, false);
   return { ino: attr.ino, offset: 0 };
 }
 

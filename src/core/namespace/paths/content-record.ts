@@ -20,6 +20,12 @@ export function recordOfCopy(value: Uint8Array, original: Attr, { ino, dataVersi
   return fromBinary(JSON.stringify({ ...record, version, ino }));
 }
 
+/** Binds a new record to the present content of a file. One that has a version keeps it. */
+export function boundRecord(value: Uint8Array, { ino, dataVersion }: Attr): Uint8Array {
+  const record = parsed(value);
+  return record === undefined ? value : fromBinary(JSON.stringify({ version: dataVersion, ...record, ino }));
+}
+
 /** Whether a record describes the content of this file. Old records have no `ino`. */
 export const describes = (
   { version, ino }: { readonly version?: unknown; readonly ino?: unknown },

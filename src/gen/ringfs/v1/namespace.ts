@@ -337,6 +337,8 @@ export interface SetXattr {
   flags: number;
   /** With system.posix_acl_access: clears S_ISGID, because the caller is not in the group. */
   clearSgid: boolean;
+  /** The value is a content record, and gets the number and the data version of the inode. Ignored below level 7. */
+  bindsRecord?: boolean | undefined;
 }
 
 export interface RemoveXattr {
@@ -3280,7 +3282,14 @@ export const CopyRange: MessageFns<CopyRange> = {
 };
 
 function createBaseSetXattr(): SetXattr {
-  return { ino: 0, name: new Uint8Array(0), value: new Uint8Array(0), flags: 0, clearSgid: false };
+  return {
+    ino: 0,
+    name: new Uint8Array(0),
+    value: new Uint8Array(0),
+    flags: 0,
+    clearSgid: false,
+    bindsRecord: undefined,
+  };
 }
 
 export const SetXattr: MessageFns<SetXattr> = {
@@ -3299,6 +3308,9 @@ export const SetXattr: MessageFns<SetXattr> = {
     }
     if (message.clearSgid !== false) {
       writer.uint32(40).bool(message.clearSgid);
+    }
+    if (message.bindsRecord !== undefined) {
+      writer.uint32(48).bool(message.bindsRecord);
     }
     return writer;
   },
@@ -3354,6 +3366,14 @@ export const SetXattr: MessageFns<SetXattr> = {
             }
 
             message.clearSgid = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.bindsRecord = reader.bool();
             continue;
           }
         }
