@@ -106,7 +106,7 @@ export interface Stored {
 export async function storeBlocks(
   target: BlockTarget,
   planned: readonly PlannedBlock[],
-  { atOnce = 1, signal }: { readonly atOnce?: number; readonly signal?: AbortSignal } = {},
+  { atOnce = 1, signal }: { readonly atOnce?: number; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<Stored> {
   const upload = new BlockUpload(target, planned);
   await forEachLimited(upload.missing, atOnce, (index) => upload.put(index, signal));
@@ -117,7 +117,7 @@ export async function storeBlocks(
 export async function storePack(
   target: BlockTarget,
   data: Uint8Array,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<Pick<Extent, 'blockId' | 'blockLength'> & Pick<Stored, 'uploadedAt'>> {
   const { extents, uploadedAt } = await storeBlocks(target, [wholeBlock(data)], { signal });
   const { blockId, blockLength } = defined(extents[0], 'the extent of a pack');

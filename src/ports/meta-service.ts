@@ -106,6 +106,12 @@ export interface MetaService {
   /** The answers of `getattr` and `lookup` that need no request. Absent without a cache. */
   readonly cached?: CachedTree;
   /**
+   * The same while commits of this client are in flight. It also answers for directories in which
+   * they only add or remove other names. The times, size, links and versions of such a directory
+   * may lack those commits. All else is current.
+   */
+  readonly besideCommits?: CachedTree | undefined;
+  /**
    * The answer of `getChunks` for the data version of `file`, if it needs no request. It is there
    * even while a commit of the file is in flight.
    */

@@ -7,6 +7,7 @@ import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE }
 import { R_OK, X_OK } from '../../core/access/permission.ts';
 import { textOfIdentity } from '../../core/access/person.ts';
 import { hasUnlistedNames } from '../../core/namespace/names.ts';
+import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { listAll } from '../vfs/listing.ts';
@@ -23,7 +24,7 @@ import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { ownFolder } from './own-folder.ts';
 import { rightsOfTree } from './person/tree-rights.ts';
-import { removeChecked } from './remove-file.ts';
+import { removeChecked, removeFile } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
 import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
@@ -72,7 +73,12 @@ export interface WriteFileOptions extends CallOptions {
   readonly parents?: boolean;
   /** If false, throws EEXIST if the path ends at a symbolic link. Default: write to its target. */
   readonly followLinks?: boolean;
-  /** Called with the complete file, before it gets its name. It may write more. */
+  /** @internal */
+  readonly accessList?: Uint8Array | undefined;
+  /**
+   * Called with the complete file, before it gets its name. It may write more. With it, a small
+   * file is stored more slowly.
+   */
   readonly prepare?: NewContent['prepare'];
   /** Mode, owner and times that the file has from the start, also if it replaces another one. */
   readonly attributes?: SetAttrRequest | undefined;
@@ -366,12 +372,9 @@ export class Files {
    * complete. Throws VersionMismatch, see `ifVersion`.
    */
   async write(path: FilePath, content: Content, options: WriteFileOptions = {}): Promise<FileInfo> {
-    const { signal, mode, sourceMode, ifVersion, parents, followLinks, attributes } = options;
+    const { signal, mode, sourceMode, ifVersion, parents, followLinks, attributes, accessList } = options;
     const check = ifVersion === undefined ? undefined : checkVersion.bind(undefined, path, ifVersion);
-    const prepare = async (file: OpenFile): Promise<void> => {
-      await options.prepare?.(file);
-      if (attributes !== undefined) await file.setAttributes(attributes);
-    };
+    const xattrs = accessList && [{ name: ACL_ACCESS_NAME, value: accessList }];
     try {
       const source = {
         content: piecesOf(content, signal),
@@ -379,7 +382,8 @@ export class Files {
         mode,
         sourceMode,
         check,
-        prepare,
+        prepare: options.prepare,
+        describe: () => ({ xattrs, attributes }),
         signal,
       };
       return infoOf(
@@ -488,7 +492,7 @@ export class Files {
       const check = checkVersion.bind(undefined, path, ifVersion);
       await removeChecked(ctx, this.#tree, entry, attr, check).catch(failed);
     } else if (!isDirectory(attr) && !directory) {
-      await this.#tree.files.unlink(ctx, entry.parent, entry.name).catch(failed);
+      await removeFile(ctx, this.#tree, entry).catch(failed);
     } else if (recursive && isDirectory(attr)) {
       const root = { ...entry, ino: attr.ino as Ino };
       await removeTree(ctx, this.#tree, root, Number.POSITIVE_INFINITY, onProgress).catch(failed);

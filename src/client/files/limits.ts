@@ -1,9 +1,16 @@
-import { MIB } from '../../base/limits.ts';
+import { KIB, MIB, PACKED_FILE_BYTES_MAX } from '../../base/limits.ts';
 
 /** Symbolic links that are followed on one path, as in Linux (path_resolution(7)). */
 export const SYMLINKS_FOLLOWED_MAX = 40;
 /** Size of one piece of a streamed file. It is large enough that a block takes few steps. */
 export const STREAM_READ_BYTES = 1 * MIB;
+/** A file of this size is held in memory, and stored in one commit. A pack can take it. */
+export const SMALL_FILE_BYTES_MAX = PACKED_FILE_BYTES_MAX;
+/** Extended attributes in that commit. With more, other files would find no room in it. */
+export const SMALL_FILE_XATTRS_MAX = 64;
+export const SMALL_FILE_XATTR_BYTES_MAX = 64 * KIB;
+/** Small files that are written or removed at the same time. They fill two shared commits. */
+export const WRITES_IN_FLIGHT_MAX = 128;
 /** Entries that are removed at the same time, so that their commits share a sync. */
 export const DELETES_IN_FLIGHT_MAX = 16;
 /**

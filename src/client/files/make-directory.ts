@@ -1,26 +1,28 @@
+import { defined } from '../../base/assert.ts';
 import { asFsError, FsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isSymlink } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../ports/file-system.ts';
+import type { Xattr } from '../../ports/whole-files.ts';
 import { newMode } from './new-mode.ts';
-import { type Entry, resolve } from './resolve.ts';
+import { type Entry, lookupOnWay, resolve } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
 export async function makeDirectory(
   ctx: OpContext,
   { files }: Tree,
-  { parent, name }: Entry,
+  entry: Entry,
   wanted?: number,
+  xattrs: readonly Xattr[] = [],
 ): Promise<Attr> {
   const { caller, mode } = newMode('directory', ctx.caller, wanted);
-  const attr = await files.mkdir({ ...ctx, caller }, parent, name, mode);
-  files.forget(attr.ino as Ino, 1);
-  return attr;
+  const [attr] = await files.transact({ ...ctx, caller }, [], [{ type: 'mkdir', entry, mode, xattrs }]);
+  return defined(attr, 'a new directory');
 }
 
 export interface Ensured {
+  /** As from `lookupOnWay`. */
   readonly attr: Attr;
   /** False: the name existed, and may be no directory. */
   readonly created: boolean;
@@ -32,11 +34,14 @@ export async function ensureDirectory(
   tree: Tree,
   entry: Entry,
   mode?: number,
+  xattrs?: readonly Xattr[],
 ): Promise<Ensured> {
-  const find = (): Promise<Attr | undefined> => tree.meta.lookup(entry.parent, entry.name, ctx.signal);
+  const find = (): Promise<Attr | undefined> => lookupOnWay(tree.meta, entry.parent, entry.name, ctx.signal);
   let attr = await find();
   try {
-    if (attr === undefined) return { attr: await makeDirectory(ctx, tree, entry, mode), created: true };
+    if (attr === undefined) {
+      return { attr: await makeDirectory(ctx, tree, entry, mode, xattrs), created: true };
+    }
   } catch (thrown) {
     if (asFsError(thrown).code !== 'EEXIST') throw thrown;
     attr = await find();
@@ -54,7 +59,7 @@ export async function makeParents(
 ): Promise<void> {
   for (let length = 1; length < names.length; length++) {
     const path = { names: names.slice(0, length), directory: false };
-    const { entry, attr } = await resolve(tree, path, { followLast: true }, ctx.signal);
+    const { entry, attr } = await resolve(tree, path, { followLast: true, isWay: true }, ctx.signal);
     if (attr === undefined && entry !== undefined) await ensureDirectory(ctx, tree, entry, mode);
   }
 }

@@ -1,58 +1,25 @@
+import { defined } from '../../base/assert.ts';
 import { FsError, hasCode, unless } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isRegular, O_EXCL } from '../../base/posix.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
+import { boundRecord, isContentRecord } from '../../core/namespace/paths/content-record.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../ports/file-system.ts';
+import { HeldBody } from './held-body.ts';
 import { REPLACE_TRIES_MAX, RIGHTS_TRIES_MAX } from './limits.ts';
 import { makeParents } from './make-directory.ts';
-import { newMode } from './new-mode.ts';
+import { type Description, type NewContent, type Replaced, rightsOfNew } from './new-content.ts';
 import { OpenFile } from './open-file.ts';
 import { requireAccess } from './person/tree-rights.ts';
-import { type Entry, resolve } from './resolve.ts';
+import { type Entry, lookupName, resolve } from './resolve.ts';
+import { SmallFile } from './small-file.ts';
 import { Successor } from './successor.ts';
-import { modeOfCopy, type SourceMode, type Traits } from './traits.ts';
-import type { Tree, Work } from './tree.ts';
+import { modeOfCopy } from './traits.ts';
+import type { Tree } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
-export interface NewContent {
-  /** An error that it throws leaves the old file as it is. */
-  readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-  /** Owner of a file that did not exist. Otherwise, the owner stays. */
-  readonly caller: Caller;
-  /** Permission bits of a file that did not exist. Default: see `newMode`. */
-  readonly mode?: number | undefined;
-  /** For a copy: the permission bits of its source, which limit that default. */
-  readonly sourceMode?: number | SourceMode | undefined;
-  /**
-   * For a save in steps: the traits of the file that has just lost the name. They apply if the name
-   * is still free.
-   */
-  readonly predecessor?: Traits | undefined;
-  /**
-   * Called with the file that is about to be replaced, perhaps several times. It throws if the file
-   * must not be replaced. The commit fails if the file changes after the call.
-   */
-  readonly check?: ((old: Attr | undefined) => void | Promise<void>) | undefined;
-  /** Called with the complete file, before it gets its name. It may write more. */
-  readonly prepare?: ((file: OpenFile) => Promise<void>) | undefined;
-  /**
-   * Finds the place again if its directory was removed meanwhile. Without it, that is an error:
-   * ENOENT or ESTALE.
-   */
-  readonly place?: (() => Promise<Entry>) | undefined;
-  /**
-   * The directory of the file does not exist yet, and `entry.parent` is an ancestor of it. `place`
-   * is called when the content is complete.
-   */
-  readonly placeLate?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface Replaced {
-  readonly attr: Attr;
-  /** False if a file was replaced. */
-  readonly created: boolean;
-}
+export type { NewContent, Replaced } from './new-content.ts';
 
 /** `replaceFile` at a path. Throws EBUSY if that ends without a name, as the root does. */
 export async function writeFileAt(
@@ -72,11 +39,11 @@ export async function writeFileAt(
 }
 
 /**
- * Gives a name new content, as a whole. The content goes to a file without a name. That file gets
- * the name once it is complete and durable. Until then it is invisible. A failure leaves nothing
- * behind: an unnamed file disappears when it is closed, or with the session.
+ * Gives a name new content, as a whole. Small content is held in memory, and takes one commit.
+ * Other content goes to a file without a name, which gets the name once it is complete and durable.
+ * A failure leaves nothing behind: an unnamed file goes when it is closed, or with the session.
  *
- * A file that exists keeps its rights, its attributes and its links. `prepare` may set others.
+ * A file that exists keeps its rights, its attributes and its links. `describe` may set others.
  *
  * `old` is the file that the name led to when it was looked up. Throws EISDIR or EEXIST if that is
  * no regular file, and EAGAIN if other clients keep changing the file.
@@ -95,6 +62,30 @@ export async function replaceFile(
   // These checks save the upload. They are made again at the end.
   await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
   await options.check?.(old);
+  if (options.prepare !== undefined || options.predecessor !== undefined) {
+    return await storeUnnamed(tree, entry, old, options);
+  }
+  const body = new HeldBody(tree.files.bodies, options.content);
+  try {
+    const bytes = await body.readSmall(signal);
+    if (bytes === undefined) return await storeUnnamed(tree, entry, old, { ...options, content: body });
+    const described = (await options.describe?.(bytes.length)) ?? {};
+    const small = new SmallFile(tree, bytes, options, described);
+    return (
+      (await putInPlace(tree, entry, options, small)) ??
+      (await storeUnnamed(tree, entry, old, { ...options, content: body, describe: () => described }))
+    );
+  } finally {
+    await body.close();
+  }
+}
+
+async function storeUnnamed(
+  tree: Tree,
+  entry: Entry,
+  old: Attr | undefined,
+  options: NewContent,
+): Promise<Replaced> {
   const { file, caller, isNameable } = await atPlace(entry, options.place, ({ parent }) =>
     openUnnamed(tree, parent, old, options),
   );
@@ -102,11 +93,7 @@ export async function replaceFile(
   try {
     await fill(file, options);
     const successor = new Successor({ tree, ctx: { caller } }, file, await file.attributes(), isNameable);
-    const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
-    // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
-    const replaced = await atPlace(target, options.place, (place) =>
-      putInPlace({ tree, ctx: { caller } }, successor, place, options),
-    );
+    const replaced = defined(await putInPlace(tree, entry, options, successor), 'a named file');
     if (replaced.attr.ino === file.ino) lookups++;
     return replaced;
   } finally {
@@ -120,15 +107,11 @@ async function openUnnamed(
   old: Attr | undefined,
   options: NewContent,
 ): Promise<{ readonly file: OpenFile; readonly caller: Caller; readonly isNameable: boolean }> {
-  const open = async ({ caller, mode }: ReturnType<typeof newMode>, flags = 0) => {
+  const open = async ({ caller, mode }: { caller: Caller; mode: number }, flags = 0) => {
     const { file } = await OpenFile.unnamed(tree, { caller, signal: options.signal }, parent, mode, flags);
     return { file, caller, isNameable: flags !== O_EXCL };
   };
-  if (old === undefined) {
-    const { caller, mode, sourceMode } = options;
-    const limit = typeof sourceMode === 'function' ? await sourceMode(parent) : sourceMode;
-    return await open(newMode('file', caller, mode, limit));
-  }
+  if (old === undefined) return await open(await rightsOfNew(options, parent));
   // Mostly the new file has the rights of the old one from the start, which saves commits.
   const owner = { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
   const opened = await open({ caller: owner, mode: modeOfCopy(old) }).catch(unless('EACCES', 'EPERM'));
@@ -154,10 +137,11 @@ async function atPlace<T>(
   }
 }
 
-async function fill(file: OpenFile, { content, prepare, signal }: NewContent): Promise<void> {
+async function fill(file: OpenFile, { content, prepare, describe, signal }: NewContent): Promise<void> {
   try {
     await receive(file, content, signal);
     await prepare?.(file);
+    if (describe !== undefined) await setDescription(file, await describe((await file.attributes()).size));
     // A failed write-back may have dropped data. The link would not report that.
     await file.sync();
   } catch (thrown) {
@@ -182,30 +166,60 @@ async function receive(
   }
 }
 
+async function setDescription(file: OpenFile, { xattrs = [], attributes }: Description): Promise<void> {
+  const bound = async (record: Uint8Array): Promise<Uint8Array> => {
+    // The version of the content is final only when all of it is written.
+    await file.sync();
+    return boundRecord(record, await file.attributes());
+  };
+  await Promise.all(
+    xattrs.map(async ({ name, value }) => {
+      await file.setXattr(name, isContentRecord(name) ? await bound(value) : value);
+    }),
+  );
+  if (attributes !== undefined) await file.setAttributes(attributes);
+}
+
+/** Complete content that can take a name. Undefined: it cannot, and nothing has changed. */
+interface Complete {
+  readonly ino?: Ino;
+  create(entry: Entry, predecessor: NewContent['predecessor']): Promise<Attr | undefined>;
+  replace(entry: Entry, old: Attr, isChecked: boolean): Promise<Attr | undefined>;
+}
+
+/** Ignores `signal`. Otherwise, a caller that gives up now would not know the outcome. */
 async function putInPlace(
-  { tree: { meta, files }, ctx }: Work,
-  successor: Successor,
-  { parent, name }: Entry,
-  { check, predecessor }: NewContent,
-): Promise<Replaced> {
-  const { ino } = successor;
+  tree: Tree,
+  entry: Entry,
+  options: NewContent,
+  complete: Complete,
+): Promise<Replaced | undefined> {
+  const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
+  return await atPlace(target, options.place, (place) => takeName(tree, place, options, complete));
+}
+
+async function takeName(
+  { meta }: Tree,
+  entry: Entry,
+  { check, needsSuccessor, predecessor }: NewContent,
+  complete: Complete,
+): Promise<Replaced | undefined> {
   for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
-    const old = await meta.lookup(parent, name);
-    await check?.(old);
+    const old = await lookupName(meta, entry.parent, entry.name);
+    await check?.(old, complete.ino);
     if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
+    if (old !== undefined && complete.ino === undefined && needsSuccessor?.(old) === true) return undefined;
     try {
-      if (old === undefined) {
-        const named =
-          predecessor === undefined
-            ? files.link(ctx, ino, parent, name)
-            : successor.succeed({ parent, name }, predecessor);
-        return { attr: await named, created: true };
-      }
       const isChecked = check !== undefined || tries < RIGHTS_TRIES_MAX;
-      return { attr: await successor.replace({ parent, name }, old, isChecked), created: false };
+      const attr = await (old
+        ? complete.replace(entry, old, isChecked)
+        : complete.create(entry, predecessor));
+      return attr && { attr, created: old === undefined };
     } catch (thrown) {
       // Another client has created, removed or changed the file since the lookup.
-      const isOvertaken = old ? hasCode('ENOENT', 'EAGAIN', 'ESTALE', 'ENODATA') : hasCode('EEXIST');
+      const isOvertaken = old
+        ? hasCode('ENOENT', 'EAGAIN', 'ESTALE', 'ENODATA')
+        : hasCode('EEXIST', 'EAGAIN');
       if (!isOvertaken(thrown)) throw thrown;
     }
   }

@@ -24,13 +24,53 @@ const SLASH = 0x2f;
 export interface ResolveOptions {
   /** Follow a symbolic link at the end of the path. */
   readonly followLast: boolean;
+  /** The caller only goes on from the end of the path. See `lookupOnWay`. */
+  readonly isWay?: boolean;
   /** Gets the names of the same path without symbolic links, also after ENOENT or ENOTDIR. */
   readonly names?: Uint8Array[];
 }
 
 /** The metadata of a tree, and the directory at which paths begin. */
 export interface TreeNames extends Partial<Pick<Tree, 'root' | 'followLinks' | 'files' | 'user'>> {
-  readonly meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'root'>;
+  readonly meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'root' | 'besideCommits'>;
+}
+
+type Lookups = Pick<TreeMeta, 'lookup' | 'besideCommits'>;
+
+/**
+ * A lookup that needs no request because this client changes other names. The times, size, links
+ * and versions of a directory may lack those changes.
+ */
+export function lookupOnWay(
+  meta: Lookups,
+  parent: Ino,
+  name: Uint8Array,
+  signal?: AbortSignal,
+): Promise<Attr | undefined> {
+  const known = meta.besideCommits?.lookup(parent, name);
+  return known === undefined ? meta.lookup(parent, name, signal) : Promise.resolve(known ?? undefined);
+}
+
+/** The same for the attributes of an inode. */
+export function attrOnWay(
+  meta: Pick<TreeMeta, 'getattr' | 'besideCommits'>,
+  ino: Ino,
+  signal?: AbortSignal,
+): Promise<Attr> {
+  const known = meta.besideCommits?.attr(ino);
+  return known === undefined ? meta.getattr(ino, signal) : Promise.resolve(known);
+}
+
+/** Like `lookupOnWay`, but all attributes are current. */
+export function lookupName(
+  meta: Lookups,
+  parent: Ino,
+  name: Uint8Array,
+  signal?: AbortSignal,
+): Promise<Attr | undefined> {
+  const known = meta.besideCommits?.lookup(parent, name);
+  if (known === undefined || (known !== null && isDirectory(known))) return meta.lookup(parent, name, signal);
+  return Promise.resolve(known ?? undefined);
 }
 
 /**
@@ -41,12 +81,14 @@ export interface TreeNames extends Partial<Pick<Tree, 'root' | 'followLinks' | '
 export async function resolve(
   tree: TreeNames,
   path: TreePath,
-  { followLast, names = [] }: ResolveOptions,
+  { followLast, isWay = false, names = [] }: ResolveOptions,
   signal?: AbortSignal,
 ): Promise<Place> {
   const { meta, root = clientRoot(meta), followLinks = true } = tree;
   const todo = [...path.names];
-  let directory = await meta.getattr(root, signal);
+  let directory = await (todo.length > 0 || isWay
+    ? attrOnWay(meta, root, signal)
+    : meta.getattr(root, signal));
   /** The directories between the root and `directory`. */
   let above: Ino[] = [];
   let followed = 0;
@@ -57,8 +99,8 @@ export async function resolve(
     }
     if (isDots(name, 1) || isDots(name, 2)) continue;
     const entry = { parent: directory.ino as Ino, name };
-    const attr = await meta.lookup(entry.parent, name, signal);
     const last = todo.length === 0;
+    const attr = await (last && !isWay ? lookupName : lookupOnWay)(meta, entry.parent, name, signal);
     const follows = followLinks && (!last || followLast || path.directory);
     if (follows && attr !== undefined && isSymlink(attr)) {
       if (++followed > SYMLINKS_FOLLOWED_MAX) throw new FsError('ELOOP');
@@ -85,7 +127,8 @@ export async function resolve(
     directory = attr;
   }
   countRead(tree, directory.ino);
-  return { entry: undefined, attr: directory };
+  const mayLag = path.names.length > 0 && meta.besideCommits !== undefined && !isWay;
+  return { entry: undefined, attr: mayLag ? await meta.getattr(directory.ino as Ino, signal) : directory };
 }
 
 function ending(path: TreePath, entry: Entry, attr: Attr | undefined): Place {
@@ -113,11 +156,12 @@ export async function resolveBelow(
   signal?: AbortSignal,
 ): Promise<Place> {
   let place: Place = { entry: undefined, attr: directory };
-  for (const name of names) {
+  for (const [at, name] of names.entries()) {
     if (place.attr === undefined) throw new FsError('ENOENT');
     if (!isDirectory(place.attr)) throw new FsError('ENOTDIR');
     const entry = { parent: place.attr.ino as Ino, name };
-    place = { entry, attr: await meta.lookup(entry.parent, name, signal) };
+    const lookup = at === names.length - 1 ? lookupName : lookupOnWay;
+    place = { entry, attr: await lookup(meta, entry.parent, name, signal) };
   }
   return place;
 }

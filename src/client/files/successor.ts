@@ -83,8 +83,9 @@ export class Successor {
     return await takeName();
   }
 
-  /** Takes a free name, with the traits of the file that has just lost it. Throws EEXIST. */
-  async succeed({ parent, name }: Entry, traits: Traits): Promise<Attr> {
+  /** Takes a free name, with the traits of a file that has just lost it. Throws EEXIST. */
+  async create({ parent, name }: Entry, traits: Traits | undefined): Promise<Attr> {
+    if (traits === undefined) return await this.#work.tree.files.link(this.#work.ctx, this.ino, parent, name);
     const { tree, ctx } = this.#unchecked;
     await requireAccess(this.#work.tree, parent, W_OK | X_OK);
     await this.#follow(traits, { attributes: {}, accessList: undefined });

@@ -5,23 +5,11 @@ import { isOfContent, modeInOtherGroup, modeOfListedCopy } from '../../core/acce
 import { copyModeOf } from '../../core/namespace/conflict-nodes.ts';
 import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Traits, Xattr } from '../../ports/whole-files.ts';
 import { textOf } from './file-info.ts';
 import type { Work } from './tree.ts';
 
-export interface Xattr {
-  readonly name: Uint8Array;
-  readonly value: Uint8Array;
-}
-
-/** What a file keeps when it gets new content, although that content has a new inode. */
-export interface Traits {
-  readonly uid: number;
-  readonly gid: number;
-  /** Without the set-id bits, which a write clears too. */
-  readonly mode: number;
-  readonly accessList: Uint8Array | undefined;
-  readonly xattrs: readonly Xattr[];
-}
+export type { Traits, Xattr } from '../../ports/whole-files.ts';
 
 /** The hashes of IMA and EVM are not valid for another inode. */
 const isTrait = (name: string): boolean =>

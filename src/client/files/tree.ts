@@ -11,6 +11,7 @@ export type TreeMeta = Pick<
   MetaService,
   | 'root'
   | 'isPast'
+  | 'besideCommits'
   | 'lookup'
   | 'getattr'
   | 'readdir'

@@ -56,6 +56,10 @@ export class MetaReads {
     attr: (ino) => this.#countHit(this.#c.cache.attr(ino)),
     lookup: (parent, name) => this.#countHit(this.#c.cache.lookup(parent, name)),
   };
+  readonly besideCommits: CachedTree = {
+    attr: (ino) => this.#countHit(this.#c.cache.attrBesideCommits(ino)),
+    lookup: (parent, name) => this.#countHit(this.#c.cache.lookupBesideCommits(parent, name)),
+  };
 
   constructor(components: MetaReadsComponents) {
     this.#c = components;

@@ -1,21 +1,17 @@
 import { defined } from '../../base/assert.ts';
-import { COMMAND_BYTES_MAX, INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { RELATIVE_INO_MAX } from '../../core/namespace/limits.ts';
-import { extentsSentBy } from '../../core/namespace/operations.ts';
-import { isCostly } from '../../core/rules/commit.ts';
-import { COSTLY_OPS_PER_COMMIT_MAX, EXTENTS_PER_COMMIT_MAX } from '../../core/rules/limits.ts';
-import { type Attr, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
-
-/** Nothing else is applied during a commit, so this is well below what a commit may have. */
-const OPS_MAX = 384;
-const BYTES_MAX = COMMAND_BYTES_MAX / 2;
+import { type CommitSize, EMPTY_COMMIT, fitsCommit, joinedSize, sizeOfOp } from '../vfs/commit-room.ts';
 
 /** A small file has one operation for each extent, and three for its inode, size and times. */
 export const SMALL_FILE_EXTENTS_MAX = 8;
-const SMALL_FILE = {
+const SMALL_FILE: CommitSize = {
   ops: SMALL_FILE_EXTENTS_MAX + 3,
   bytes: (SMALL_FILE_EXTENTS_MAX + 1) * INLINE_BYTES_MAX,
+  extents: SMALL_FILE_EXTENTS_MAX,
+  costly: 1,
 };
 
 /**
@@ -37,7 +33,7 @@ export class OpQueue {
   #builds: Build[] = [];
   #made: NewInode[] = [];
   readonly #sequels: { readonly inode: NewInode; readonly build: (attr: Attr) => Op }[] = [];
-  #used = { bytes: 0, extents: 0, costly: 0 };
+  #used = EMPTY_COMMIT;
   #underway: Promise<void> = Promise.resolve();
 
   /** With `worksAhead`, the caller fills the next commit while one is under way. */
@@ -71,13 +67,7 @@ export class OpQueue {
 
   /** The operations of the next file will be in one commit, so that it appears whole. */
   async makeRoomForSmallFile(): Promise<void> {
-    const { bytes, extents, costly } = this.#used;
-    const hasRoom =
-      this.#builds.length + SMALL_FILE.ops <= OPS_MAX &&
-      bytes + SMALL_FILE.bytes <= BYTES_MAX &&
-      extents + SMALL_FILE_EXTENTS_MAX <= EXTENTS_PER_COMMIT_MAX &&
-      costly < COSTLY_OPS_PER_COMMIT_MAX;
-    if (!hasRoom) await this.#makeRoom();
+    if (!fitsCommit(joinedSize(this.#used, SMALL_FILE))) await this.#makeRoom();
   }
 
   /** Resolves when all operations are applied. */
@@ -101,7 +91,7 @@ export class OpQueue {
     const [ops, made] = [this.#builds.map((build) => build()), this.#made];
     this.#builds = [];
     this.#made = [];
-    this.#used = { bytes: 0, extents: 0, costly: 0 };
+    this.#used = EMPTY_COMMIT;
     const sequels = this.#sequels.splice(0);
     this.#underway = this.#commit(ops).then(async ({ results, touched }) => {
       for (const each of made) each.ino = results[RELATIVE_INO_MAX - each.ino]!.ino;
@@ -117,15 +107,10 @@ export class OpQueue {
 
   /** An empty queue takes every operation. */
   #tryAdd(build: Build): boolean {
-    const op = build();
-    const bytes = this.#used.bytes + Op.encode(op).finish().length;
-    const extents = this.#used.extents + extentsSentBy(op).length;
-    const costly = this.#used.costly + Number(isCostly(op));
-    const fits =
-      bytes <= BYTES_MAX && extents <= EXTENTS_PER_COMMIT_MAX && costly <= COSTLY_OPS_PER_COMMIT_MAX;
-    if (this.#builds.length > 0 && !(fits && this.#builds.length < OPS_MAX)) return false;
+    const used = joinedSize(this.#used, sizeOfOp(build()));
+    if (this.#builds.length > 0 && !fitsCommit(used)) return false;
     this.#builds.push(build);
-    this.#used = { bytes, extents, costly };
+    this.#used = used;
     return true;
   }
 }

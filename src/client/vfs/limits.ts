@@ -142,6 +142,12 @@ export const VFS_ATOMIC_STEPS_MAX = 16;
 export const VFS_INLINE_BYTES_PER_TRANSACTION_MAX = 512 * 1024;
 /** Beyond that, only files up to this size stay inside the commit. */
 export const VFS_INLINE_FILE_BYTES_MIN = 1024;
+/** Small files that are collected in memory for a transaction. Further ones are streamed. */
+export const VFS_BODY_BYTES_MAX = 32 * MIB;
+/** A change waits so long behind a commit or a put, which may be held up by a silent machine. */
+export const VFS_GATHER_WAIT_MS = 50;
+/** Changes in a shared commit. With twice as many callers, client and servers work side by side. */
+export const VFS_CHANGES_PER_SHARED_COMMIT_MAX = 64;
 /** Extents of content that a transaction copies by reference. With more, it is written anew. */
 export const VFS_COPIED_EXTENTS_MAX = 32;
 /** Bytes of blocks that are answered ahead of their puts, while the speed of puts is unknown. */

@@ -147,7 +147,7 @@ function inlineExtents(pieces: readonly Piece[]): Extent[] {
   return out;
 }
 
-function packableExtents(pieces: readonly Piece[]): Extent[] {
+export function packableExtents(pieces: readonly Piece[]): Extent[] {
   const out: Extent[] = [];
   for (const { offset, data } of pieces) {
     for (let at = 0; at < data.length; at += INLINE_BYTES_MAX) {

@@ -30,11 +30,13 @@ import type {
 import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
 import { earlierWrite } from '../state/steps.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
+import { newBodyBudget } from './body-budget.ts';
 import { Compactor } from './compaction/compactor.ts';
 import type { VfsComponents } from './components.ts';
 import type { VfsContext } from './context.ts';
 import { VfsCore } from './core.ts';
 import { firstPages } from './first-pages.ts';
+import { VFS_BODY_BYTES_MAX } from './limits.ts';
 import type { LoadCounter } from './load/load-counter.ts';
 import { Locks } from './locks/locks.ts';
 import type { LossCounts } from './losses.ts';
@@ -60,6 +62,7 @@ import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { prefetchFiles } from './planned-reads.ts';
 import { readFile } from './reader.ts';
 import { Settling } from './settling.ts';
+import { SharedCommits } from './shared-commits.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
 import { interruptible } from './wait.ts';
 import { WholeContents } from './whole-contents.ts';
@@ -92,11 +95,13 @@ const lengthOf = (pieces: readonly Uint8Array[]): number =>
  */
 export class Vfs implements ConditionalFileSystem, WholeFiles {
   readonly load: LoadCounter;
+  readonly bodies = newBodyBudget(VFS_BODY_BYTES_MAX);
   readonly #core: VfsCore;
   readonly #compactor: Compactor;
   readonly #writeBack: WriteBack;
   readonly #locks: Locks;
   readonly #contents: WholeContents;
+  readonly #commits: SharedCommits;
   readonly #stats: OperationStats;
   #closing: Promise<void> | undefined;
   /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
@@ -115,6 +120,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     this.#writeBack = new WriteBack(this.#core, this.#compactor);
     this.#locks = new Locks(this.#core, this.#writeBack);
     this.#contents = new WholeContents(this.#core);
+    this.#commits = new SharedCommits(components.timers);
     if (!encrypted) components.meta.packInto(components.blocks);
     const { intents } = components;
     const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
@@ -301,8 +307,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     ctx: OpContext,
     expected: readonly Expectation[],
     changes: readonly FileChange[],
-  ): Promise<ReadonlySet<FileChange>> {
-    return this.#run(ctx, 'transact', 0 as Ino, (ctx) => transact(ctx, this.#contents, expected, changes));
+  ): Promise<readonly (Attr | undefined)[]> {
+    const parts = { contents: this.#contents, commits: this.#commits };
+    const place = changes[0]?.entry.parent ?? (0 as Ino);
+    return this.#run(ctx, 'transact', place, (ctx) => transact(ctx, parts, expected, changes));
   }
 
   rmdir(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, totalLength } from '../../base/bytes.ts';
+import { PACKED_FILE_BYTES_MAX } from '../../base/limits.ts';
 import { wholeBlock } from '../../content/block-cutter.ts';
 import { type Stored, storeBlocks } from '../../content/block-upload.ts';
 import { fetchExtents, inlineExtent } from '../../content/extents.ts';
@@ -6,7 +7,9 @@ import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
 import { FileChanged, type WholeContent } from '../../ports/whole-files.ts';
 import type { VfsCore } from './core.ts';
+import { Gatherer } from './gatherer.ts';
 import { VFS_COPIED_EXTENTS_MAX } from './limits.ts';
+import { newUpload, SharedPack, type Upload } from './shared-packs.ts';
 
 type Layouts = Pick<MetaService, 'getChunks'>;
 
@@ -15,9 +18,11 @@ export class WholeContents {
   readonly #core: VfsCore;
   /** Where bytes were stored, so that a commit that is tried again does not store them again. */
   readonly #stored = new WeakMap<Uint8Array, Promise<Stored>>();
+  readonly #packs: Gatherer<Upload>;
 
   constructor(core: VfsCore) {
     this.#core = core;
+    this.#packs = new Gatherer(core.timers, () => new SharedPack(core));
   }
 
   async read(content: WholeContent, layouts: Layouts = this.#core.meta): Promise<Uint8Array> {
@@ -53,15 +58,24 @@ export class WholeContents {
   upload(bytes: Uint8Array): Promise<Stored> {
     let stored = this.#stored.get(bytes);
     if (stored === undefined) {
-      const size = this.#core.options.blockSizeBytes;
-      const blocks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
-        wholeBlock(bytes.subarray(i * size, (i + 1) * size), i * size),
-      );
-      stored = storeBlocks(this.#core, blocks, { atOnce: blocks.length });
+      stored = this.#put(bytes);
       this.#stored.set(bytes, stored);
       stored.catch(() => this.#stored.delete(bytes));
     }
     return stored;
+  }
+
+  #put(bytes: Uint8Array): Promise<Stored> {
+    const { blockSizeBytes: size, inlineBytesMax } = this.#core.options;
+    if (inlineBytesMax > 0 && bytes.length > 0 && bytes.length <= Math.min(size, PACKED_FILE_BYTES_MAX)) {
+      const upload = newUpload(bytes);
+      this.#packs.add(upload);
+      return upload.stored.promise;
+    }
+    const blocks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
+      wholeBlock(bytes.subarray(i * size, (i + 1) * size), i * size),
+    );
+    return storeBlocks(this.#core, blocks, { atOnce: blocks.length });
   }
 
   /** The blocks may have been deleted again. The next commit stores them anew. */

@@ -1,5 +1,5 @@
 import { unless } from '../../base/errno.ts';
-import { directoryAt } from '../../client/files/resolve.ts';
+import { resolve } from '../../client/files/resolve.ts';
 import type { TreePath } from '../../client/files/tree-path.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { HttpRequest } from '../../ports/http.ts';
@@ -24,7 +24,9 @@ export async function newOwner(
     return caller;
   }
   for (let length = names.length - 1; length >= 0; length--) {
-    const above = await directoryAt(tree, names.slice(0, length), signal).catch(unless('ENOENT'));
+    const path = { names: names.slice(0, length), directory: true };
+    const finding = resolve(tree, path, { followLast: true, isWay: true }, signal);
+    const above = (await finding.catch(unless('ENOENT')))?.attr;
     if (above !== undefined) return above.uid === 0 ? caller : { ...caller, uid: above.uid, gid: above.gid };
   }
   return caller;

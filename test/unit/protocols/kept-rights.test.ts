@@ -8,6 +8,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/limits.ts';
 import { makeTargetDirectory } from '../../../src/cli/commands/files/cluster-files.ts';
 import { Files, VersionMismatch } from '../../../src/client/files/files.ts';
+import { SMALL_FILE_BYTES_MAX } from '../../../src/client/files/limits.ts';
 import { asPerson } from '../../../src/client/files/person/as-person.ts';
 import type { Tree } from '../../../src/client/files/tree.ts';
 import { identityOf } from '../../../src/core/access/person.ts';
@@ -20,6 +21,7 @@ import { acl } from '../../support/namespace/acls.ts';
 
 const ACCESS = 'system.posix_acl_access';
 const Bucket = 'docs';
+const LARGE = 'x'.repeat(SMALL_FILE_BYTES_MAX + 1);
 
 /** The owner and one more user may write. The group may do nothing, although the mask allows it. */
 const sharedWith = (uid: number): Uint8Array =>
@@ -150,17 +152,23 @@ describe('new content', () => {
     assert.equal((await traits('/docs/busy'))[0], '5:8 600');
   });
 
-  it('gets a chmod in the moment before its commit', async (t) => {
-    await files.write('/docs/late', 'old');
-    const { vfs } = fixture.http.other;
-    const linkOver = vfs.linkOver.bind(vfs);
-    t.mock.method(vfs, 'linkOver').mock.mockImplementationOnce(async (...args) => {
-      await files.setAttributes('/docs/late', { mode: 0o600 });
-      return await linkOver(...args);
+  for (const [method, content] of [
+    ['transact', 'new'],
+    ['linkOver', LARGE],
+  ] as const) {
+    it(`gets a chmod in the moment before its commit by ${method}`, async (t) => {
+      const path = `/docs/late-${method}`;
+      await files.write(path, 'old');
+      const { vfs } = fixture.http.other;
+      const commit = vfs[method].bind(vfs) as (...args: unknown[]) => Promise<never>;
+      t.mock.method(vfs, method).mock.mockImplementationOnce(async (...args: unknown[]) => {
+        await files.setAttributes(path, { mode: 0o600 });
+        return await commit(...args);
+      });
+      await files.write(path, content);
+      assert.deepEqual(await traits(path), ['0:0 600']);
     });
-    await files.write('/docs/late', 'new');
-    assert.deepEqual(await traits('/docs/late'), ['0:0 600']);
-  });
+  }
 
   for (const isLinked of [false, true]) {
     it(`loses the privileges and the description of the old content${isLinked ? ', with a link' : ''}`, async () => {

@@ -139,7 +139,7 @@ describe('a failure in a synced folder', () => {
   it('ends the run if the cluster does not answer', async () => {
     const [a] = await laptops();
     a.folder.mkdir('d');
-    a.mount.vfs.mkdir = () => Promise.reject(new FsError('ETIMEDOUT'));
+    a.mount.vfs.transact = () => Promise.reject(new FsError('ETIMEDOUT'));
     await assert.rejects(a.sync().run(), { code: 'ETIMEDOUT' });
   });
 

@@ -6,9 +6,10 @@ import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Identity } from '../../../core/access/person.ts';
 import type { Rights } from '../../../core/access/rights.ts';
 import type { FileHandle, OpContext } from '../../../ports/file-system.ts';
-import type { FileChange, Marks, WholeFiles } from '../../../ports/whole-files.ts';
+import type { FileChange, WholeFiles } from '../../../ports/whole-files.ts';
 import { checkedNames, type NameChanges } from '../../vfs/squash/checked-names.ts';
 import type { Tree, TreeFiles } from '../tree.ts';
+import { allowedChange } from './checked-changes.ts';
 import { rightsOver } from './tree-rights.ts';
 
 interface Parts extends Pick<Tree, 'meta' | 'files'> {
@@ -121,37 +122,17 @@ function values({ meta, files, user, checked }: Parts): WholeFiles {
       }
       return await files.readWhole(content, layouts);
     },
+    bodies: files.bodies,
     storeAhead: (bytes) => files.storeAhead(bytes),
     prefetch: (starts) => files.prefetch(starts),
     noteRead: (attr) => files.noteRead(attr),
     transact: checked(async (ctx, rights, expected, changes) => {
       for (const parent of new Set(expected.map((each) => each.parent))) await rights.access(parent, X_OK);
-      for (const change of changes) await checkChange(rights, change);
-      return await files.transact(ctx, expected, changes);
+      const allowed: FileChange[] = [];
+      for (const change of changes) allowed.push(await allowedChange({ user, rights }, change));
+      return await files.transact(ctx, expected, allowed);
     }),
   };
-}
-
-async function checkChange(rights: Rights, change: FileChange): Promise<void> {
-  const { entry } = change;
-  if (change.type === 'remove') await rights.remove(entry);
-  else if (change.type === 'rename') await rights.rename(entry, { ...entry, name: change.newName }, 0);
-  else if (change.type === 'mkdir') await rights.access(entry.parent, W_OK | X_OK);
-  else if (change.type === 'mark') await checkMarks(rights, change.old.ino as Ino, change.marks);
-  else {
-    const { old, content, oldMarks, newMarks } = change;
-    if (content.file !== undefined) await rights.access(content.file.ino, R_OK);
-    if (old === undefined) await rights.make(entry.parent, newMarks.mode);
-    else await rights.access(old.ino as Ino, W_OK);
-    if (old !== undefined && oldMarks !== undefined) await checkMarks(rights, old.ino as Ino, oldMarks);
-  }
-}
-
-/** A writer may change the sticky bit of a file, which gives no right. The rest is the owner's. */
-async function checkMarks(rights: Rights, ino: Ino, marks: Marks): Promise<void> {
-  const attr = await rights.access(ino, 0);
-  const keepsRights = marks.atime === undefined && ((attr.mode ^ marks.mode) & 0o6777) === 0;
-  if (!keepsRights || !(await rights.permits(attr, W_OK))) await rights.setattr(ino, marks, false);
 }
 
 /** These need no right, or one that was checked when their handle was opened. */

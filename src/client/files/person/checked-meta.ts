@@ -7,7 +7,8 @@ import type { Identity } from '../../../core/access/person.ts';
 import type { Rights } from '../../../core/access/rights.ts';
 import type { DirEntry } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { StaleTree } from '../../../ports/meta-service.ts';
+import type { CachedTree, StaleTree } from '../../../ports/meta-service.ts';
+import { attrOnWay } from '../resolve.ts';
 import type { TreeMeta } from '../tree.ts';
 import { rightsOver } from './tree-rights.ts';
 import { visibleChanges } from './visible-changes.ts';
@@ -22,6 +23,7 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
   // Each request of a person builds it, and V8 is slow with properties that follow a spread.
   const checked: TreeMeta = {
     getattr: (ino, signal) => meta.getattr(ino, signal),
+    besideCommits: meta.besideCommits && checkedCache(meta.besideCommits, user),
     stale() {
       const stale = meta.stale();
       return stale && checkedStale(stale, user);
@@ -77,7 +79,7 @@ function reads(meta: TreeMeta, rightsOf: (signal?: AbortSignal) => Rights): Pick
   };
   return {
     async lookup(parent, name, signal) {
-      const directory = await meta.getattr(parent, signal);
+      const directory = await attrOnWay(meta, parent, signal);
       if (isDirectory(directory)) await require(directory, X_OK, signal);
       return await meta.lookup(parent, name, signal);
     },
@@ -114,17 +116,25 @@ function reads(meta: TreeMeta, rightsOf: (signal?: AbortSignal) => Rights): Pick
 }
 
 /** What is refused counts as unknown, and so does what needs an access list. */
-function checkedStale(stale: StaleTree, user: Identity): StaleTree {
-  const allows = (attr: Attr | undefined, wanted: number): boolean =>
-    attr !== undefined &&
-    (!attr.hasAccessAcl || attr.uid === user.uid) &&
-    permits(user, attr, undefined, wanted);
+const allows = (user: Identity, attr: Attr | undefined, wanted: number): boolean =>
+  attr !== undefined &&
+  (!attr.hasAccessAcl || attr.uid === user.uid) &&
+  permits(user, attr, undefined, wanted);
+
+function checkedCache(cache: CachedTree, user: Identity): CachedTree {
   return {
-    attr: (ino) => stale.attr(ino),
-    lookup: (parent, name) => (allows(stale.attr(parent), X_OK) ? stale.lookup(parent, name) : undefined),
+    attr: (ino) => cache.attr(ino),
+    lookup: (parent, name) =>
+      allows(user, cache.attr(parent), X_OK) ? cache.lookup(parent, name) : undefined,
+  };
+}
+
+function checkedStale(stale: StaleTree, user: Identity): StaleTree {
+  return {
+    ...checkedCache(stale, user),
     layout(ino, first, count) {
       const layout = stale.layout(ino, first, count);
-      return allows(layout?.attr, R_OK) ? layout : undefined;
+      return allows(user, layout?.attr, R_OK) ? layout : undefined;
     },
   };
 }

@@ -4,6 +4,7 @@ import type { Identity } from '../../../core/access/person.ts';
 import { type Inodes, Rights } from '../../../core/access/rights.ts';
 import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
 import { admits, type GuardedTree, hiddenFrom, hidesXattr } from '../../vfs/past/admission.ts';
+import { attrOnWay, lookupOnWay } from '../resolve.ts';
 import type { Tree, TreeMeta } from '../tree.ts';
 
 const isGuarded = <T extends Pick<TreeMeta, 'guardOf'>>(meta: T): meta is T & GuardedTree =>
@@ -11,13 +12,13 @@ const isGuarded = <T extends Pick<TreeMeta, 'guardOf'>>(meta: T): meta is T & Gu
 
 /** The checks for one call. `meta` must not be checked itself. */
 export function rightsOver(
-  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'getxattr' | 'guardOf'>,
+  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'getxattr' | 'guardOf' | 'besideCommits'>,
   user: Identity,
   signal?: AbortSignal,
 ): Rights {
   const inodes: Inodes = {
-    getattr: (ino) => meta.getattr(ino, signal),
-    lookup: (parent, name) => meta.lookup(parent, name, signal),
+    getattr: (ino) => attrOnWay(meta, ino, signal),
+    lookup: (parent, name) => lookupOnWay(meta, parent, name, signal),
     accessList: (ino) => meta.getxattr(ino, ACL_ACCESS_NAME, signal).catch(unless('ENODATA')),
   };
   if (!isGuarded(meta)) return new Rights(inodes, user);

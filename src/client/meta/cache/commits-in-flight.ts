@@ -22,6 +22,8 @@ interface Commit {
 export class CommitsInFlight {
   /** For each inode, the number of commits that may change it. */
   readonly #inos = new Map<number, number>();
+  /** The same without the directories in which a commit only adds and removes names. */
+  readonly #subjects = new Map<number, number>();
   /** The same for directory entries. The keys are `directory/name`. */
   readonly #names = new Map<string, number>();
   /** Commits whose inodes depend on cached entries. */
@@ -35,11 +37,21 @@ export class CommitsInFlight {
     return !this.isEmpty && (this.#inos.has(ino) || this.#inos.has(ALL));
   }
 
+  /** Whether more may change than the entries of `ino`, and its times, size and links with them. */
+  mayChangeItself(ino: number): boolean {
+    return this.#subjects.has(ino) || this.#inos.has(ALL);
+  }
+
+  mayChangeEntry(parent: number, name: Uint8Array): boolean {
+    return this.mayChangeItself(parent) || this.#names.has(`${parent}/${toBinary(name)}`);
+  }
+
   /** Adds a commit. Returns the function that removes it. `entry` reads the cache. */
   add(ops: readonly Op[], entry: EntryOf): () => void {
     const names = ops.flatMap(entriesNamedBy).map(({ parent, name }) => `${parent}/${toBinary(name)}`);
     const directories: number[] = [];
-    const inos = changedBy(ops, (parent, name) => {
+    const subjects: number[] = [];
+    const inos = changedBy(ops, subjects, (parent, name) => {
       directories.push(parent);
       // Another commit in flight may change this entry first.
       return this.#names.has(`${parent}/${toBinary(name)}`) ? undefined : entry(parent, name);
@@ -51,10 +63,12 @@ export class CommitsInFlight {
     const commit = { inos: [...(inos ?? [ALL])], directories, names };
     if (inos !== undefined && directories.length > 0) this.#dependent.add(commit);
     for (const ino of commit.inos) count(this.#inos, ino, 1);
+    for (const ino of subjects) count(this.#subjects, ino, 1);
     for (const name of names) count(this.#names, name, 1);
     return () => {
       this.#dependent.delete(commit);
       for (const ino of commit.inos) count(this.#inos, ino, -1);
+      for (const ino of subjects) count(this.#subjects, ino, -1);
       for (const name of names) count(this.#names, name, -1);
     };
   }
@@ -80,20 +94,26 @@ export class CommitsInFlight {
 
 /**
  * Existing inodes that the operations may change. Undefined if `entry` does not know one of the
- * entries that they name: then any inode may change.
+ * entries that they name: then any inode may change. `subjects` gets those that an operation does
+ * not change as the directory of a name.
  */
-function changedBy(ops: readonly Op[], entry: EntryOf): ReadonlySet<number> | undefined {
+function changedBy(ops: readonly Op[], subjects: number[], entry: EntryOf): ReadonlySet<number> | undefined {
   const inos = new Set<number>();
   for (const { body } of ops) {
     const operation = body && operationOf(body);
     if (body === undefined || operation === undefined || operation.subject === 'locks') continue;
-    for (const ino of operation.changes(body.value)) inos.add(ino);
+    const entries = operation.subject === 'names' ? operation.entries(body.value) : [];
+    for (const ino of operation.changes(body.value)) {
+      if (entries.some(({ parent }) => parent === ino)) inos.add(ino);
+      else subjects.push(ino);
+    }
     if (operation.subject !== 'names' || !operation.changesTargets) continue;
-    for (const { parent, name } of operation.entries(body.value)) {
+    for (const { parent, name } of entries) {
       const found = entry(parent, name);
       if (found === undefined) return undefined;
-      if (found !== null) inos.add(found.ino);
+      if (found !== null) subjects.push(found.ino);
     }
   }
+  for (const ino of subjects) inos.add(ino);
   return inos;
 }

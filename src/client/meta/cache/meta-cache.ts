@@ -304,6 +304,20 @@ export class MetaCache {
     return entry ? this.#leasedAttr(entry.ino) : entry;
   }
 
+  /** See `MetaService.besideCommits`, for the next method too. */
+  attrBesideCommits(ino: number): Attr | undefined {
+    const isKnown = !this.#inFlight.isEmpty && !this.#inFlight.mayChangeItself(ino) && this.#leaseHeld();
+    return isKnown ? this.#attrs.get(ino) : undefined;
+  }
+
+  lookupBesideCommits(parent: number, name: Uint8Array): Attr | null | undefined {
+    const inFlight = this.#inFlight;
+    if (inFlight.isEmpty || inFlight.mayChangeEntry(parent, name) || !this.#leaseHeld()) return undefined;
+    const entry = this.#currentEntry(parent, name);
+    if (!entry) return entry;
+    return inFlight.mayChangeItself(entry.ino) ? undefined : this.#attrs.get(entry.ino);
+  }
+
   /** The attributes may be newer than the entries, if a reply and the answer to a commit cross. */
   #currentEntry(parent: number, name: Uint8Array): CachedEntry | null | undefined {
     const attr = this.#attrs.peek(parent);

@@ -123,7 +123,7 @@ export async function commitExpected(
   ctx: VfsContext,
   ops: readonly Op[],
   expected: readonly (Expectation | ExpectedFile)[],
-  uploads: Pick<CommitOptions, 'uploadedAt'> = {},
+  options: Pick<CommitOptions, 'uploadedAt' | 'onDoubt'> = {},
 ): Promise<Committed> {
   const preconditions: Precondition[] = [];
   for (const each of expected) {
@@ -134,7 +134,7 @@ export async function commitExpected(
     if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   try {
-    return await commitCall(ctx, ops, { preconditions, ...uploads });
+    return await commitCall(ctx, ops, { preconditions, ...options });
   } catch (thrown) {
     throw thrown instanceof PreconditionFailed ? new FileChanged({ cause: thrown }) : thrown;
   }

@@ -143,7 +143,7 @@ function checkSize(size: number): void {
   if (size > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
 }
 
-function setAttrOf(core: VfsCore, ino: Ino, request: SetAttrRequest): SetAttr {
+export function setAttrOf(core: VfsCore, ino: Ino, request: SetAttrRequest): SetAttr {
   const { mode, uid, gid, size, atime, mtime, ctime, clearSuidSgid } = request;
   const time = (value: Instant | 'now'): Instant => (value === 'now' ? core.meta.now() : clampTime(value));
   // chown(2) clears the setuid and setgid bits, even for root, unless the same call sets the mode.

@@ -23,6 +23,12 @@ function checkName(name: Uint8Array): void {
   if (name.length === known.length) throw new FsError('EINVAL', 'attribute name');
 }
 
+/** Throws as `checkName` does, and E2BIG. */
+export function checkXattr(name: Uint8Array, value: Uint8Array): void {
+  checkName(name);
+  if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG', 'attribute value');
+}
+
 export async function getxattr(
   { core, signal }: VfsContext,
   ino: Ino,
@@ -58,8 +64,7 @@ export async function setxattr(
   value: Uint8Array,
   { flags, clearSgid = false, ifVersion }: SetXattrOptions,
 ): Promise<void> {
-  checkName(name);
-  if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG', 'attribute value');
+  checkXattr(name, value);
   await commitIf(ctx, op.setXattr({ ino, name, value, flags, clearSgid }), ino, ifVersion);
 }
 

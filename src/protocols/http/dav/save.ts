@@ -1,5 +1,4 @@
 import type { Ino } from '../../../base/ids.ts';
-import type { OpenFile } from '../../../client/files/open-file.ts';
 import { type NewContent, type Replaced, replaceFile } from '../../../client/files/replace-file.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../../ports/file-system.ts';
@@ -7,7 +6,8 @@ import { newOwner } from '../new-owner.ts';
 import type { Call } from './call.ts';
 import { entryOf, type Resource } from './resource.ts';
 
-export interface Save extends Pick<NewContent, 'content' | 'sourceMode' | 'predecessor' | 'prepare'> {
+export interface Save
+  extends Pick<NewContent, 'content' | 'sourceMode' | 'predecessor' | 'prepare' | 'describe'> {
   /**
    * Throws if the request may not replace the file as it is now. It is called before the content
    * is read, and again before the commit.
@@ -24,20 +24,18 @@ export async function save(call: Call, resource: Resource, options: Save): Promi
   const entry = entryOf(resource);
   let complete: Ino | undefined;
   let settleLocks: ((replaced: boolean) => Promise<void>) | undefined;
-  const prepare = async (file: OpenFile): Promise<void> => {
-    await options.prepare?.(file);
-    complete = file.ino;
-  };
   // The commit fails, and this runs again, if `old` changes in between.
-  const check = async (old: Attr | undefined): Promise<void> => {
+  const check = async (old: Attr | undefined, successor?: Ino): Promise<void> => {
+    complete = successor;
     await settleLocks?.(false);
     await options.check({ ...resource, attr: old });
     if (complete === undefined || old === undefined) return;
     settleLocks = await call.locks.extend(call, old.ino, complete);
   };
+  const needsSuccessor = ({ ino }: Attr): boolean => call.locks.on(ino).length > 0;
   let replaced: Replaced | undefined;
   try {
-    const content = { ...options, ...call.ctx, caller: await ownerAt(call, resource), prepare, check };
+    const content = { ...options, ...call.ctx, caller: await ownerAt(call, resource), check, needsSuccessor };
     replaced = await replaceFile(call.tree, entry, resource.attr, content);
     return replaced;
   } finally {

@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
-import { writeFileAt } from '../../../client/files/replace-file.ts';
+import { type NewContent, writeFileAt } from '../../../client/files/replace-file.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { checkFile, etagOf, isConditional } from '../conditions.ts';
 import type { GatewayContext } from '../context.ts';
@@ -22,14 +22,14 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
   }
   if (Number(headers['content-length'] ?? 0) > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   const content = digestedBody(request);
-  const prepare = preparationOf(context, request);
+  const finishing = finishingOf(context, request);
   using _slot = context.uploads.hold();
   const uploaded = await writeFileAt(context.tree, path, {
     parents: flagOf(query['parents'], 'parents'),
     content,
     caller: await newOwner(context, path, request),
     check: isConditional(headers) ? (old) => checkFile(headers, old) : undefined,
-    prepare,
+    ...finishing,
     signal,
   }).catch((thrown: unknown) => {
     throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
@@ -40,23 +40,25 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
 }
 
 /** Gives a new file the parts of an upload and a modification time, before it has a name. */
-function preparationOf(context: GatewayContext, request: HttpRequest): (file: OpenFile) => Promise<void> {
+function finishingOf(
+  context: GatewayContext,
+  request: HttpRequest,
+): Pick<NewContent, 'prepare' | 'describe'> {
   const { headers, query, signal } = request;
   const { upload, size, modified } = query;
   if (upload !== undefined) checkId(upload);
   if (upload !== undefined && Number(headers['content-length'] ?? 0) > 0) throw unwantedBody();
   const length = numberOf(size, 'size', 0, FILE_SIZE_BYTES_MAX);
   const ms = numberOf(modified, 'modified', 0, Number.MAX_SAFE_INTEGER);
-  return async (file) => {
-    if (upload !== undefined) {
-      // A chunked body has no Content-Length.
-      if ((await file.attributes()).size > 0) throw unwantedBody();
-      await joinParts(context, upload, length, file, signal);
-    }
-    if (ms > 0) {
-      await file.setAttributes({ mtime: { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 } });
-    }
+  const mtime = { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 };
+  const describe = ms > 0 ? () => ({ attributes: { mtime } }) : undefined;
+  if (upload === undefined) return { describe };
+  const prepare = async (file: OpenFile): Promise<void> => {
+    // A chunked body has no Content-Length.
+    if ((await file.attributes()).size > 0) throw unwantedBody();
+    await joinParts(context, upload, length, file, signal);
   };
+  return { prepare, describe };
 }
 
 const unwantedBody = (): GatewayError =>

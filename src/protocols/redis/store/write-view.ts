@@ -53,7 +53,8 @@ async function commit(
     assert(directory !== undefined, 'all databases of the view exist');
     expected.push({ parent: directory.ino, name, ino: (file?.ino ?? 0) as Ino, version: file?.version });
   }
-  return await tree.files.transact(databases.ctx, expected, changes).catch(goneIsChanged);
+  const attrs = await tree.files.transact(databases.ctx, expected, changes).catch(goneIsChanged);
+  return new Set(changes.filter((change, i) => change.type === 'write' && attrs[i]?.ino !== change.old?.ino));
 }
 
 /** Without a directory, the change is not used: the database is made, and the batch runs again. */

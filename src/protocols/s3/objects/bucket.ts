@@ -1,5 +1,6 @@
+import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { type Place, resolve, resolveBelow } from '../../../client/files/resolve.ts';
+import { lookupOnWay, type Place, resolve } from '../../../client/files/resolve.ts';
 import type { Tree } from '../../../client/files/tree.ts';
 import { treePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -15,7 +16,7 @@ export const OWNER = { ID: 'ringfs', DisplayName: 'ringfs' } as const;
 
 /** The directory whose subdirectories are the buckets. */
 export async function bucketsRoot(tree: Tree, root: string, signal?: AbortSignal): Promise<Attr> {
-  const { attr } = await resolve(tree, treePath(root), { followLast: true }, signal);
+  const { attr } = await resolve(tree, treePath(root), { followLast: true, isWay: true }, signal);
   if (attr !== undefined && isDirectory(attr)) return attr;
   throw new S3Error(
     'NoSuchBucket',
@@ -23,7 +24,7 @@ export async function bucketsRoot(tree: Tree, root: string, signal?: AbortSignal
   );
 }
 
-/** The entry of a bucket, which may not exist. Throws InvalidBucketName. */
+/** The entry of a bucket, which may not exist, as from `lookupOnWay`. Throws InvalidBucketName. */
 export async function findBucket(
   tree: Tree,
   root: string,
@@ -36,5 +37,6 @@ export async function findBucket(
       'a bucket name consists of letters, digits, dots, hyphens and underscores',
     );
   }
-  return await resolveBelow(tree.meta, await bucketsRoot(tree, root, signal), [Buffer.from(name)], signal);
+  const entry = { parent: (await bucketsRoot(tree, root, signal)).ino as Ino, name: Buffer.from(name) };
+  return { entry, attr: await lookupOnWay(tree.meta, entry.parent, entry.name, signal) };
 }

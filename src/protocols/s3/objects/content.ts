@@ -3,12 +3,12 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
-import type { OpenFile } from '../../../client/files/open-file.ts';
+import type { Description } from '../../../client/files/new-content.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
 import { CONTENT_RECORD, describes, NO_VERSION } from '../../../core/namespace/paths/content-record.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { etagOf } from '../../http/conditions.ts';
-import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
+import { binaryXattrs, jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
 
 /** The ETag of an object without content, which a directory is. */
 const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
@@ -71,22 +71,11 @@ export const etagFrom = (attr: Attr, { etag }: StoredContent): string => {
   return etag === undefined ? etagOf(attr) : `"${etag}"`;
 };
 
-/** Stores what S3 knows of a new file, after its content and before it gets its name. */
-export async function describeFile(
-  file: OpenFile,
+/** What S3 knows of a new file, as its attributes. */
+export function describeFile(
   xattrs: TextXattrs,
   { changed = false, ...content }: StoredContent,
-): Promise<void> {
-  const set = (name: string, value: string): Promise<void> =>
-    file.setXattr(name, Buffer.from(value, 'latin1'));
-  const stored = async (): Promise<void> => {
-    // The version of the content is final only when all of it is written.
-    await file.sync();
-    const { ino, dataVersion } = await file.attributes();
-    await set(
-      CONTENT_RECORD,
-      JSON.stringify({ ...content, version: changed ? NO_VERSION : dataVersion, ino }),
-    );
-  };
-  await Promise.all([stored(), ...Object.entries(xattrs).map(([name, value]) => set(name, value))]);
+): Description {
+  const record = JSON.stringify(changed ? { ...content, version: NO_VERSION } : content);
+  return { xattrs: binaryXattrs({ ...xattrs, [CONTENT_RECORD]: record }) };
 }

@@ -5,18 +5,19 @@ import { isDirectory } from '../../../base/posix.ts';
 import { LIST_ENTRIES, REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
 import { ensureDirectory } from '../../../client/files/make-directory.ts';
 import { unchecked } from '../../../client/files/person/as-person.ts';
-import type { Entry } from '../../../client/files/resolve.ts';
+import { type Entry, lookupOnWay } from '../../../client/files/resolve.ts';
 import type { TreeMeta, Work } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { isDescription } from './description.ts';
-import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
+import { binaryXattrs, removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
 
 /**
  * Marks a directory that exists only because a key has a slash. It goes with its last object, as
  * the prefix does at S3. A directory that somebody has made stays, and so does one with a setting.
  */
 const IMPLICIT = 'user.s3.implicit';
+const MARKED = binaryXattrs({ [IMPLICIT]: '' });
 /** Marks a directory that was uploaded as `dir/`. It is an object even while it has entries. */
 const FOLDER = 'user.s3.folder';
 
@@ -41,7 +42,7 @@ export const isRemoved = hasCode('ENOENT', 'ESTALE');
 export const repeatingRemoved = <T>(work: () => Promise<T>): Promise<T> =>
   retrying(REPLACE_TRIES_MAX, isRemoved, work);
 
-/** What exists of a path. The last entry may be no directory. */
+/** What exists of a path, as from `lookupOnWay`. The last entry may be no directory. */
 export async function existingPath(
   { tree, ctx }: Work,
   bucket: Attr,
@@ -50,7 +51,7 @@ export async function existingPath(
   const path: (Entry & { readonly attr: Attr })[] = [];
   for (const name of names) {
     const parent = (path.at(-1)?.attr ?? bucket).ino as Ino;
-    const attr = await tree.meta.lookup(parent, name, ctx.signal);
+    const attr = await lookupOnWay(tree.meta, parent, name, ctx.signal);
     if (attr === undefined) break;
     path.push({ parent, name, attr });
     if (!isDirectory(attr)) break;
@@ -66,16 +67,17 @@ const markingOf = ({ tree, ctx }: Work, directory: Attr): Work => ({
 
 /** The directory of a path. Creates what is missing. Throws ENOTDIR, and ENOENT or ESTALE. */
 export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> {
-  // Without a signal: a directory that does not get its mark would stay.
+  // Without a signal: a directory that is made after its request has cleaned up would stay.
   const [tree, ctx] = [work.tree, { caller: work.ctx.caller }];
   let directory = bucket;
   for (const name of names) {
-    const { attr, created } = await ensureDirectory(ctx, tree, { parent: directory.ino as Ino, name });
-    if (created) {
-      const marking = markingOf({ tree, ctx }, attr);
-      await writeXattrs(marking, attr, { [IMPLICIT]: '' });
-      await preferFolder(marking, attr);
-    }
+    const { attr } = await ensureDirectory(
+      ctx,
+      tree,
+      { parent: directory.ino as Ino, name },
+      undefined,
+      MARKED,
+    );
     if (!isDirectory(attr)) throw new FsError('ENOTDIR');
     directory = attr;
   }
@@ -93,16 +95,6 @@ export async function markFolder(work: Work, { ino }: Attr, described: TextXattr
     removeXattrs(marking, attr, old),
     writeXattrs(marking, attr, { ...described, [FOLDER]: '' }),
   ]);
-  await preferFolder(marking, attr);
-}
-
-/**
- * Uploads of `dir/` and of `dir/file` can mark a new directory at the same time. Each calls this
- * after it has set its mark, so at least one of them sees both marks.
- */
-async function preferFolder(work: Work, attr: Attr): Promise<void> {
-  const names = await xattrNames(work.tree.meta, { ...attr, hasXattrs: true }, work.ctx.signal);
-  if (names.includes(FOLDER) && names.includes(IMPLICIT)) await removeXattrs(work, attr, [IMPLICIT]);
 }
 
 /** Deletes the object `dir/` of a directory with entries. The directory goes with the last one. */

@@ -26,7 +26,7 @@ import type { TextXattrs } from './text-xattrs.ts';
 export async function storeObject(
   call: S3Call,
   path: TreePath,
-  content: Pick<NewContent, 'content' | 'sourceMode' | 'prepare'>,
+  content: Pick<NewContent, 'content' | 'sourceMode' | 'prepare' | 'describe'>,
 ): Promise<Replaced> {
   const { tree, ctx } = call;
   const name = path.names.at(-1);

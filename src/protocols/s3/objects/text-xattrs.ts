@@ -3,6 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { TreeMeta, Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Xattr } from '../../../ports/whole-files.ts';
 
 /** Extended attributes by name. As in headers, each character of a value is one byte. */
 export type TextXattrs = Readonly<Record<string, string>>;
@@ -35,10 +36,16 @@ export async function readXattrs(
   return Object.fromEntries(names.flatMap((name, i) => (values[i] === undefined ? [] : [[name, values[i]]])));
 }
 
+export const binaryXattrs = (xattrs: TextXattrs): Xattr[] =>
+  Object.entries(xattrs).map(([name, value]) => ({
+    name: Buffer.from(name),
+    value: Buffer.from(value, 'latin1'),
+  }));
+
 export async function writeXattrs({ tree, ctx }: Work, { ino }: Attr, xattrs: TextXattrs): Promise<void> {
   await Promise.all(
-    Object.entries(xattrs).map(([name, value]) =>
-      tree.files.setxattr(ctx, ino as Ino, Buffer.from(name), Buffer.from(value, 'latin1'), { flags: 0 }),
+    binaryXattrs(xattrs).map(({ name, value }) =>
+      tree.files.setxattr(ctx, ino as Ino, name, value, { flags: 0 }),
     ),
   );
 }

@@ -119,8 +119,8 @@ async function complete(call: S3Call, upload: Upload, wanted: readonly WantedPar
         await copyRange(call, attr, { start: 0, end: attr.size }, { file, offset });
         offset += attr.size;
       }
-      await describeFile(file, { ...described, ...layoutXattrs(layout) }, content);
     },
+    describe: () => describeFile({ ...described, ...layoutXattrs(layout) }, content),
   });
   // The object exists, so its upload must go even if the client has gone.
   await removeUpload({ tree, ctx: { caller: call.ctx.caller } }, upload.entry, upload.attr.ino as Ino);

@@ -75,8 +75,8 @@ async function copyOnce(call: S3Call): Promise<HttpReply> {
     sourceMode: isDirectory(source) ? undefined : sourceModeOf(call, source),
     prepare: async (file) => {
       if (size > 0) await copyRange(call, source, { start: 0, end: size }, { file, offset: 0 });
-      await describeFile(file, { ...described, ...layout }, stored);
     },
+    describe: () => describeFile({ ...described, ...layout }, stored),
   });
   return copied(attr, stored);
 }

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { forEachLimited } from '../../../base/async.ts';
 import { asFsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { DELETES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
-import { removeChecked } from '../../../client/files/remove-file.ts';
+import { WRITES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
+import { removeChecked, removeFile } from '../../../client/files/remove-file.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
 import type { TreePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -41,8 +41,10 @@ async function remove(
     if (isDirectory(attr)) {
       await check?.(attr);
       await removeFolder(call, entry, attr);
-    } else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
-    else await removeChecked(ctx, tree, entry, attr, check);
+    } else {
+      const removing = check ? removeChecked(ctx, tree, entry, attr, check) : removeFile(ctx, tree, entry);
+      if ((await removing).size > 0) return;
+    }
   } catch (thrown) {
     if (!isRemoved(thrown)) throw thrown;
   }
@@ -104,6 +106,6 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
       errors.push({ Key, Code: code, Message: message });
     }
   };
-  await forEachLimited(objects, DELETES_IN_FLIGHT_MAX, one);
+  await forEachLimited(objects, WRITES_IN_FLIGHT_MAX, one);
   return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
 }

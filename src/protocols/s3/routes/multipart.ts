@@ -74,7 +74,7 @@ export async function uploadPart(call: S3Call): Promise<HttpReply> {
   using _slot = context.gateway.uploads.hold();
   await storePart(call, upload, number, {
     content: body,
-    prepare: (file) => describeFile(file, {}, body.found),
+    describe: () => describeFile({}, body.found),
   });
   const { etag, checksums } = body.found;
   return { status: 200, headers: { etag: `"${etag}"`, ...checksumHeaders(checksums) } };
@@ -84,19 +84,19 @@ async function storePart(
   call: S3Call,
   upload: Upload,
   number: number,
-  content: Pick<NewContent, 'content' | 'prepare'>,
+  content: Pick<NewContent, 'content' | 'prepare' | 'describe'>,
 ): Promise<void> {
   const { tree, ctx } = call;
   const entry = { parent: upload.attr.ino as Ino, name: partName(number) };
   try {
     const old = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
     let growth = 0;
-    const prepare: NewContent['prepare'] = async (file) => {
-      await content.prepare?.(file);
-      growth = (await file.attributes()).size - (old?.size ?? 0);
+    const describe: NewContent['describe'] = async (size) => {
+      growth = size - (old?.size ?? 0);
       if (growth > 0) await checkPartsFit(call, growth);
+      return (await content.describe?.(size)) ?? {};
     };
-    await replaceFile(tree, entry, old, { ...content, ...ctx, prepare, mode: PART_MODE });
+    await replaceFile(tree, entry, old, { ...content, ...ctx, describe, mode: PART_MODE });
     if (growth <= 0) return;
     // Parts that arrive together have not seen each other.
     await checkPartsFit(call, 0).catch(async (thrown: unknown) => {
@@ -149,8 +149,8 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
     prepare: async (file) => {
       await copyRange(call, source, range, { file, offset: 0 });
       if (mode !== PART_MODE) await file.setAttributes({ mode });
-      await describeFile(file, {}, { etag, checksums });
     },
+    describe: () => describeFile({}, { etag, checksums }),
   });
   return xml(200, 'CopyPartResult', {
     ETag: `"${etag}"`,

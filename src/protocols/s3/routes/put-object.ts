@@ -30,7 +30,7 @@ export async function putObject(call: S3Call): Promise<HttpReply> {
   }
   const { attr } = await storeObject(call, path, {
     content: body,
-    prepare: (file) => describeFile(file, described, body.found),
+    describe: () => describeFile(described, body.found),
   });
   return stored({ 'x-ringfs-version': versionOf(attr) });
 }

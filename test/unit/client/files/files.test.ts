@@ -293,9 +293,10 @@ describe('files by path', () => {
     assert.deepEqual(copied, ['', '/c']);
   });
 
-  it('keeps the old file if the write-back has dropped a part of the new one', async () => {
+  it('keeps the old file if the write-back has dropped a part of the new one', async (t) => {
     await files.write('file', 'old');
     const { meta, vfs, blocks } = cluster.mount(SMALL);
+    t.mock.method(vfs.bodies, 'take', () => false);
     const writer = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
     async function* slow(): AsyncGenerator<Uint8Array, void> {
       blocks.hooks.beforePut = () => Promise.reject(new FsError('EIO'));

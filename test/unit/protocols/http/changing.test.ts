@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { SMALL_FILE_BYTES_MAX } from '../../../../src/client/files/limits.ts';
 import { GATEWAY_DELETE_ENTRIES_MAX, GATEWAY_JSON_BYTES_MAX } from '../../../../src/protocols/http/limits.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
@@ -65,13 +66,17 @@ describe('PUT', () => {
 
   it('that is interrupted leaves the old file, and nothing else', async () => {
     await fixture.otherWrites('file', 'old');
-    for (const path of ['file', 'absent']) {
-      const headers = { 'content-length': '1000' };
+    const parts = ['only a part', 'x'.repeat(SMALL_FILE_BYTES_MAX + 1)];
+    for (const [path, part] of ['file', 'absent'].flatMap((name) =>
+      parts.map((each) => [name, each] as const),
+    )) {
+      const headers = { 'content-length': String(2 * part.length) };
       const request = fixture.open(`/v1/files/${path}`, { method: 'PUT', headers });
       request.on('error', () => undefined);
       const before = fixture.server.stats().receivedBytes;
-      request.write('only a part');
-      while (fixture.server.stats().receivedBytes === before) await settle();
+      request.write(part);
+      while (fixture.server.stats().receivedBytes < before + part.length) await settle();
+      while (part.length > SMALL_FILE_BYTES_MAX && fixture.own.vfs.stats().handles === 0) await settle();
       request.destroy();
       while (fixture.server.stats().inFlight > 0) await settle();
     }
@@ -80,7 +85,7 @@ describe('PUT', () => {
     await settle();
     assert.equal(await fixture.cluster.meta.reapOrphans(), 2);
     const counts = fixture.server.stats().requests.find(({ kind }) => kind === 'PUT');
-    assert.deepEqual(counts?.outcomes, { 499: 2 });
+    assert.deepEqual(counts?.outcomes, { 499: 4 });
   });
 
   it('keeps mode and owner of a replaced file, and has defaults for a new one', async () => {
@@ -276,8 +281,10 @@ describe('a conditional PUT', () => {
   function beforeTheCommit(times: number, act: () => Promise<unknown>): void {
     let left = times;
     fixture.cluster.meta.hooks.beforeCommit = async (client, ops) => {
-      const links = ops.some(({ body }) => body?.$case === 'link');
-      if (client !== fixture.own.meta || !links || left-- <= 0) return;
+      const names = ops.some(
+        ({ body }) => body?.$case === 'link' || (body?.$case === 'makeNode' && !body.value.unnamed),
+      );
+      if (client !== fixture.own.meta || !names || left-- <= 0) return;
       await act();
     };
   }

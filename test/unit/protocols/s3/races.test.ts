@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
 import type { S3 } from '@aws-sdk/client-s3';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import type { FileChange } from '../../../../src/ports/whole-files.ts';
 import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
 import { bytes, ROOT } from '../../../support/mount/vfs-fixture.ts';
 
@@ -70,14 +71,20 @@ test('a listing goes on if a directory is removed before its entries are read', 
   assert.deepEqual(await keysOf(Bucket), ['a', 'z']);
 });
 
+/** Runs `other` after the next upload has found its key, and before its content is complete. */
+function duringUpload(t: TestContext, other: () => Promise<unknown>): void {
+  const { vfs } = fixture.http.own;
+  // Without room for the body, it goes through `write`.
+  t.mock.method(vfs.bodies, 'take', () => false);
+  overtake(t, vfs, 'write', other);
+}
+
 test('an upload is stored at its key, although a mount has moved the directory meanwhile', async (t) => {
   const Bucket = await newBucket();
   await s3.putObject({ Bucket, Key: 'current/report', Body: 'old' });
-  const { own, other } = fixture.http;
+  const { other } = fixture.http;
   const bucket = await inoOf(Bucket);
-  overtake(t, own.vfs, 'write', () =>
-    other.vfs.rename(ROOT, bucket, bytes('current'), bucket, bytes('archive'), 0),
-  );
+  duringUpload(t, () => other.vfs.rename(ROOT, bucket, bytes('current'), bucket, bytes('archive'), 0));
   await s3.putObject({ Bucket, Key: 'current/report', Body: 'new' });
   assert.equal(await fixture.http.otherReads(`${Bucket}/archive/report`), 'old');
   assert.equal(await fixture.http.otherReads(`${Bucket}/current/report`), 'new');
@@ -85,15 +92,21 @@ test('an upload is stored at its key, although a mount has moved the directory m
 
 test('an upload whose bucket is deleted meanwhile gets NoSuchBucket', async (t) => {
   const Bucket = await newBucket();
-  overtake(t, fixture.http.own.vfs, 'write', () => s3.deleteBucket({ Bucket }));
+  duringUpload(t, () => s3.deleteBucket({ Bucket }));
+  await assert.rejects(s3.putObject({ Bucket, Key: 'late', Body: 'x' }), { name: 'NoSuchBucket' });
+});
+
+test('a small upload whose bucket is deleted before its commit gets NoSuchBucket', async (t) => {
+  const Bucket = await newBucket();
+  overtake(t, fixture.http.own.vfs, 'transact', () => s3.deleteBucket({ Bucket }));
   await assert.rejects(s3.putObject({ Bucket, Key: 'late', Body: 'x' }), { name: 'NoSuchBucket' });
 });
 
 test('a folder object stays if an upload below it has just made its directory', async (t) => {
   const Bucket = await newBucket();
   const folder = () => s3.putObject({ Bucket, Key: 'dir/', Body: Buffer.alloc(0) });
-  overtake(t, fixture.http.own.vfs, 'setxattr', folder, {
-    when: ([, , name]) => Buffer.from(name as Uint8Array).toString() === 'user.s3.implicit',
+  overtake(t, fixture.http.own.vfs, 'transact', folder, {
+    when: ([, , changes]) => (changes as FileChange[])[0]?.type === 'write',
   });
   await s3.putObject({ Bucket, Key: 'dir/file', Body: 'x' });
   assert.deepEqual(await keysOf(Bucket), ['dir/', 'dir/file']);

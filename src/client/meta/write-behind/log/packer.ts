@@ -108,29 +108,29 @@ export function packableBytesOf(ops: readonly Op[]): number {
   return bytes;
 }
 
-/** The same changes with references to a pack, which has their packable extents in order. */
-function referringTo(
-  changes: readonly Change[],
-  pack: { readonly blockId: Uint8Array; readonly blockLength: number; readonly uploadedAt: number },
-): Change[] {
-  const { blockId, blockLength } = pack;
+interface Pack {
+  readonly blockId: Uint8Array;
+  readonly blockLength: number;
+  readonly uploadedAt: number;
+}
+
+/** Turns the waiting extents of a pack into references. It must get all of them, in order. */
+export function packReferences({ blockId, blockLength }: Pack): (extent: Extent) => Extent {
   let end = 0;
-  const refer = (extent: Extent): Extent => {
+  return (extent) => {
     if (!isWaiting(extent)) return extent;
-    const { offset, length } = extent;
-    end += length;
-    return {
-      offset,
-      length,
-      blockId,
-      blockOffset: end - length,
-      blockLength,
-      inline: EMPTY_BYTES,
-      packable: true,
-    };
+    const blockOffset = end;
+    end += extent.inline.length;
+    assert(end <= blockLength, 'the extents lie in the pack');
+    return { ...extent, blockId, blockOffset, blockLength, inline: EMPTY_BYTES };
   };
-  const packed = changes.map((change) => {
-    const start = end;
+}
+
+/** The same changes with references to a pack, which has their packable extents in order. */
+function referringTo(changes: readonly Change[], pack: Pack): Change[] {
+  const refer = packReferences(pack);
+  return changes.map((change) => {
+    if (packableBytesOf(change.ops) === 0) return change;
     const ops = change.ops.map((op): Op => {
       const { body } = op;
       if (body === undefined || !extentsSentBy(op).some(isWaiting)) return op;
@@ -138,8 +138,6 @@ function referringTo(
       return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
     });
     // Other blocks of the change were uploaded before the pack.
-    return end === start ? change : { ...change, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
+    return { ...change, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
   });
-  assert(end === blockLength, 'the extents fill the pack');
-  return packed;
 }

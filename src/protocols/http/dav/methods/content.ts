@@ -4,7 +4,7 @@ import { FILE_SIZE_BYTES_MAX } from '../../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
-import type { OpenFile } from '../../../../client/files/open-file.ts';
+import type { Description } from '../../../../client/files/new-content.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
 import { removeTree } from '../../../../client/files/remove-tree.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
@@ -55,17 +55,16 @@ export async function put(call: Call): Promise<HttpReply> {
   const resource = await locateTarget(call);
   if (resource.attr !== undefined && isDirectory(resource.attr)) throw notAllowed('this is a folder');
   if (request.rest.endsWith('/')) throw notAllowed('the path of a file must not end with a slash');
-  const prepare = async (file: OpenFile): Promise<void> => {
-    const { size } = await file.attributes();
+  const describe = (size: number): Description => {
     if (expected !== undefined && size !== expected) {
       throw new GatewayError('INCOMPLETE', `the body has ${size} bytes, and ${expected} were announced`);
     }
-    if (modified !== undefined) await file.setAttributes({ mtime: { sec: modified, nsec: 0 } });
+    return modified === undefined ? {} : { attributes: { mtime: { sec: modified, nsec: 0 } } };
   };
   using _slot = context.uploads.hold();
   const { attr, created } = await save(call, resource, {
     content,
-    prepare,
+    describe,
     check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
   });
   const accepted = modified === undefined ? {} : { 'x-oc-mtime': 'accepted' };
