@@ -1,5 +1,9 @@
-import { TaskGroup } from '../../base/async.ts';
+import { forEachLimited, TaskGroup } from '../../base/async.ts';
 import type { FileType } from './file-info.ts';
+import { WRITES_IN_FLIGHT_MAX } from './limits.ts';
+
+/** So many small files take the memory of one block of a large file. */
+const SMALL_FILES_PER_FILE = 16;
 
 /** An entry of a tree that is copied. */
 export interface SourceEntry {
@@ -17,9 +21,13 @@ export interface CopyEnds<E extends Pick<SourceEntry, 'type'>> {
   makeDirectory(entry: E): Promise<void>;
   /** Gives a directory its mode and times, after its entries are complete. */
   finishDirectory(entry: E): Promise<void>;
+  /** The number of directories above this one in the copy. Those of one depth finish together. */
+  depthOf?(entry: E): number;
   /** Returns false if the target had the same file already. */
   copyFile(entry: E, onBytes: (count: number) => void): Promise<boolean>;
   copyLink(entry: E): Promise<void>;
+  /** Whether the copy of a file shares its commit with others. Many of those run at a time. */
+  isSmall?(entry: E): boolean;
 }
 
 export interface CopySums {
@@ -52,7 +60,9 @@ export async function copyTree<E extends Pick<SourceEntry, 'type'>>(
 ): Promise<CopySums> {
   const sums: CopySums = { files: 0, bytes: 0, directories: 0, unchanged: 0, special: 0, failed: 0 };
   const copies = new TaskGroup(filesAtOnce);
-  const directories: E[] = [];
+  const small = new TaskGroup(Math.min(filesAtOnce * SMALL_FILES_PER_FILE, 2 * WRITES_IN_FLIGHT_MAX));
+  /** By depth. If the ends tell none, each directory has a level of its own. */
+  const directories: E[][] = [];
   const copy = async (entry: E): Promise<void> => {
     try {
       if (entry.type === 'symlink') await ends.copyLink(entry);
@@ -69,19 +79,23 @@ export async function copyTree<E extends Pick<SourceEntry, 'type'>>(
     for await (const entry of ends.entries()) {
       if (entry.type === 'directory') {
         await ends.makeDirectory(entry);
-        directories.push(entry);
+        const depth = ends.depthOf?.(entry) ?? directories.length;
+        directories[depth] ??= [];
+        directories[depth].push(entry);
         sums.directories++;
       } else if (entry.type === 'file' || entry.type === 'symlink') {
-        await copies.start(() => copy(entry));
+        await (ends.isSmall?.(entry) === true ? small : copies).start(() => copy(entry));
       } else {
         sums.special++;
       }
       onProgress?.(sums);
     }
   } finally {
-    await copies.finish();
+    await copies.finish().finally(() => small.finish());
   }
-  // The deepest first: to finish a directory changes the times of none above it.
-  for (const entry of directories.reverse()) await ends.finishDirectory(entry);
+  // The deepest first, because a finished directory may let nobody in.
+  for (const level of directories.reverse()) {
+    await forEachLimited(level, filesAtOnce, (entry) => ends.finishDirectory(entry));
+  }
   return sums;
 }

@@ -70,19 +70,20 @@ export async function errandsInTree(
 
 /**
  * Makes a directory of a copy, or accepts one that exists. Only `root` may be a link to one. Until
- * the copy is complete, the directory is no more open than its source.
+ * the copy is complete, the directory is no more open than its source. Returns whether it is new.
  */
 export async function makeTargetDirectory(
   files: Files,
   root: string,
   { path: below, mode }: { readonly path: Uint8Array; readonly mode: number },
-): Promise<void> {
+): Promise<boolean> {
   const target = joinPath(root, below);
   const old = await infoOrNothing(files, target, below.length === 0);
   if (old?.type === 'symlink') throw linkInTheWay(target);
   await files.mkdir(target, { mayExist: true, mode: 0o700 });
   const excess = (old?.mode ?? 0) & ~mode & 0o077;
   if (old !== undefined && excess !== 0) await files.setAttributes(target, { mode: old.mode & ~excess });
+  return old === undefined;
 }
 
 /** The list comes first. Without it, its mask in the mode would become the rights of the group. */

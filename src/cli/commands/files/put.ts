@@ -1,13 +1,12 @@
 import { createReadStream } from 'node:fs';
-import { lstat, readdir, readlink, stat } from 'node:fs/promises';
+import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { reasonOf, type Session, withFiles } from '../../../admin/file-session.ts';
 import { msOfInstant } from '../../../base/instant.ts';
-import { ACCESS_LIST } from '../../../client/files/access-list.ts';
 import type { CopyEnds, SourceEntry } from '../../../client/files/copy-tree.ts';
 import { fileTypeOf } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
-import type { OpenFile } from '../../../client/files/open-file.ts';
+import { SMALL_FILE_BYTES_MAX } from '../../../client/files/limits.ts';
 import { modeWithoutList } from '../../../core/access/copied-mode.ts';
 import { localList } from '../../../io/os/local-rights.ts';
 import type { Instant } from '../../../ports/clock.ts';
@@ -28,12 +27,19 @@ import { counted, followsChmod, rightsOf, sameTime, Transfer } from './transfer.
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
 const READ_BYTES = 1024 * 1024;
+/** Names of a directory that are examined together. Their subdirectories share a commit. */
+const NAMES_AT_ONCE = 64;
+const SLASH = 0x2f;
 
 interface LocalEntry extends SourceEntry {
   readonly mode: number;
   readonly list: Uint8Array | undefined;
   readonly mtime: Instant;
   readonly changedMs: number;
+  /** The copy has made the directory of its target, so there is no old file to compare. */
+  isInNew?: boolean;
+  /** For a directory: resolves when its target exists, with whether that is new. */
+  made?: Promise<boolean>;
 }
 
 /** Copies local files and directories into the tree of the cluster. */
@@ -73,16 +79,33 @@ class Upload implements CopyEnds<LocalEntry> {
       throw new CliError(printable(`${this.#from}: ${reasonOf(error)}`));
     });
     yield root;
-    if (root.type === 'directory') yield* this.#below(root.path);
+    if (root.type === 'directory') yield* this.#below(root);
   }
 
-  async *#below(directory: Uint8Array): AsyncGenerator<LocalEntry, void> {
-    for (const name of await readdir(this.#local(directory), 'buffer')) {
-      const below = joinPath(directory, joinPath('/', name));
-      const entry = await localInfo(this.#local(below), below, lstat);
-      yield entry;
-      if (entry.type === 'directory') yield* this.#below(below);
+  async *#below(directory: LocalEntry): AsyncGenerator<LocalEntry, void> {
+    const isInNew = await this.#make(directory);
+    const names = await readdir(this.#local(directory.path), 'buffer');
+    for (let at = 0; at < names.length; at += NAMES_AT_ONCE) {
+      const paths = names
+        .slice(at, at + NAMES_AT_ONCE)
+        .map((name) => joinPath(directory.path, joinPath('/', name)));
+      const entries = await Promise.all(paths.map((below) => localInfo(this.#local(below), below, lstat)));
+      // `makeDirectory` reports a failure.
+      await Promise.allSettled(
+        entries.filter(({ type }) => type === 'directory').map((each) => this.#make(each)),
+      );
+      for (const entry of entries) {
+        entry.isInNew = isInNew;
+        yield entry;
+        if (entry.type === 'directory') yield* this.#below(entry);
+      }
     }
+  }
+
+  #make(entry: LocalEntry): Promise<boolean> {
+    const mode = modeWithoutList(entry.mode, entry.list);
+    entry.made ??= makeTargetDirectory(this.#files, this.#to, { path: entry.path, mode });
+    return entry.made;
   }
 
   #local(below: Uint8Array): Buffer {
@@ -90,10 +113,15 @@ class Upload implements CopyEnds<LocalEntry> {
   }
 
   async makeDirectory(entry: LocalEntry): Promise<void> {
-    await makeTargetDirectory(this.#files, this.#to, {
-      ...entry,
-      mode: modeWithoutList(entry.mode, entry.list),
-    });
+    await this.#make(entry);
+  }
+
+  depthOf({ path: below }: LocalEntry): number {
+    return below.filter((byte) => byte === SLASH).length;
+  }
+
+  isSmall({ size }: LocalEntry): boolean {
+    return size <= SMALL_FILE_BYTES_MAX;
   }
 
   async finishDirectory({ path: below, mode, list, mtime }: LocalEntry): Promise<void> {
@@ -103,7 +131,8 @@ class Upload implements CopyEnds<LocalEntry> {
   async copyFile(entry: LocalEntry, onBytes: (count: number) => void): Promise<boolean> {
     const target = joinPath(this.#to, entry.path);
     const { mode, list, mtime } = entry;
-    const old = await prepareTargetFile(this.#files, this.#to, entry.path);
+    const old =
+      entry.isInNew === true ? undefined : await prepareTargetFile(this.#files, this.#to, entry.path);
     if (
       old?.type === 'file' &&
       old.size === entry.size &&
@@ -115,14 +144,18 @@ class Upload implements CopyEnds<LocalEntry> {
       }
       return false;
     }
-    const local = createReadStream(this.#local(entry.path), { highWaterMark: READ_BYTES });
+    const local = this.#local(entry.path);
+    const small = this.isSmall(entry) ? await readFile(local) : undefined;
+    const content = small ?? counted(createReadStream(local, { highWaterMark: READ_BYTES }), onBytes);
     // A file that exists keeps its rights. A new one follows the default list of its directory.
-    const prepare = async (file: OpenFile): Promise<void> => {
-      if (old === undefined && list !== undefined) await file.setXattr(ACCESS_LIST, list);
+    await this.#files.write(target, content, {
+      mode: modeWithoutList(mode, list),
+      accessList: old === undefined ? list : undefined,
       // A write clears the set-id bits.
-      await file.setAttributes(old === undefined && mode > 0o777 ? { mode, mtime } : { mtime });
-    };
-    await this.#files.write(target, counted(local, onBytes), { mode: modeWithoutList(mode, list), prepare });
+      attributes: old === undefined && mode > 0o777 ? { mode, mtime } : { mtime },
+      followLinks: entry.path.length === 0,
+    });
+    if (small !== undefined) onBytes(small.length);
     return true;
   }
 
