@@ -2,7 +2,7 @@ import { FsError } from '../base/errno.ts';
 import { connect, type RingFs } from '../library/index.ts';
 import type { Logger } from '../ports/logger.ts';
 import { lostLimits } from './fullness.ts';
-import { repeat } from './repeat.ts';
+import { volumeChore } from './volume-chore.ts';
 import { Volumes } from './volumes.ts';
 
 export interface VolumePlace {
@@ -61,7 +61,7 @@ export class VolumeClient {
 
   /** Empties the trash, and logs volumes that need care, until the result is disposed. */
   sweeping(logger: Logger): Disposable {
-    return repeat({ logger, what: 'removing old volumes', intervalMs: SWEEP_INTERVAL_MS }, async () => {
+    return volumeChore(logger, 'removing old volumes', SWEEP_INTERVAL_MS, async () => {
       for (const path of await this.use(({ trash }) => trash.sweep())) {
         logger.info({ path }, 'removed an old volume');
       }

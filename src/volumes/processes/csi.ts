@@ -28,7 +28,7 @@ import { MountRunner, mountProblem } from '../node/mount-runner.ts';
 import { NodeMount } from '../node/node-mount.ts';
 import { SpareHolder } from '../node/spare-holder.ts';
 import { VolumeLocks } from '../node/volume-locks.ts';
-import { repeat } from '../repeat.ts';
+import { volumeChore } from '../volume-chore.ts';
 import { VolumeClient } from '../volume-client.ts';
 import { driverLogger, mountPointOf, serving } from './serving.ts';
 
@@ -80,7 +80,7 @@ export async function runController(
   using _sweeper = client.sweeping(logger);
   using _watcher =
     claims &&
-    repeat({ logger, what: 'looking for full volumes', intervalMs: QUOTA_INTERVAL_MS }, async () =>
+    volumeChore(logger, 'looking for full volumes', QUOTA_INTERVAL_MS, async () =>
       claims.check(await client.use((_, { quotas }) => quotas.list()), performance.now()),
     );
   using _operator = serverSet === undefined ? undefined : operating(serverSet, logger);
@@ -90,13 +90,11 @@ export async function runController(
 function operating(name: string, logger: Logger): Disposable {
   const components = { api: podApi(), clock: new SystemTimers(), logger, change: changeCluster };
   const operator = new ServerOperator(components, { name });
-  return repeat({ logger, what: 'looking after the servers', intervalMs: SERVERS_INTERVAL_MS }, async () => {
-    await operator.round();
-  });
+  return volumeChore(logger, 'looking after the servers', SERVERS_INTERVAL_MS, () => operator.round());
 }
 
 const keeping = (locks: VolumeLocks, logger: Logger): Disposable =>
-  repeat({ logger, what: 'locking a volume', intervalMs: HOLDER_INTERVAL_MS }, () => locks.poll());
+  volumeChore(logger, 'locking a volume', HOLDER_INTERVAL_MS, () => locks.poll());
 
 export async function runNode(directory: string, flags: NodeFlags, stopped: Promise<string>): Promise<void> {
   const { socket, name, root, reach, nodeId, hold } = flags;
@@ -121,9 +119,7 @@ export async function runNode(directory: string, flags: NodeFlags, stopped: Prom
   await using holder = new SpareHolder(logger, mountPoint, hold * 1000);
   // Kubernetes takes the socket as the sign that the other pod may go. A failure is logged below.
   await holder.poll().catch(() => {});
-  using _holder = repeat({ logger, what: 'holding the mount', intervalMs: HOLDER_INTERVAL_MS }, () =>
-    holder.poll(),
-  );
+  using _holder = volumeChore(logger, 'holding the mount', HOLDER_INTERVAL_MS, () => holder.poll());
   using locks = new VolumeLocks(mountPoint);
   using _locks = keeping(locks, logger);
   const refused = deferred<string>();
