@@ -1,9 +1,10 @@
 import { concatBytes, EMPTY_BYTES, fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { PACKED_FILE_BYTES_MAX } from '../base/limits.ts';
+import { runsOf } from '../base/runs.ts';
 import type { SourceEntry } from '../client/tree/source-tree.ts';
 import { blockOf, fetchExtents } from '../content/extents.ts';
-import { extentsByBlock, UsedRanges, usesWholeBlock } from '../content/used-ranges.ts';
+import { extentsByBlock, rangeInBlock, UsedRanges, usesWholeBlock } from '../content/used-ranges.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import { BlockLost, type BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
@@ -28,7 +29,7 @@ interface Copy {
 interface Run {
   readonly id: BlockId;
   readonly offset: number;
-  length: number;
+  readonly length: number;
   cached?: Promise<void>;
 }
 
@@ -61,14 +62,9 @@ export class OwnContent {
     const chunks = small.flatMap(({ firstChunk }) => firstChunk ?? []);
     for (let at = 1; at < chunks.length; at++) this.#next.set(chunks[at - 1]!, chunks[at]!);
     for (const [id, extents] of extentsByBlock(chunks.flatMap(({ extents }) => extents))) {
-      let run: Run | undefined;
-      for (const extent of extents.sort((a, b) => a.blockOffset - b.blockOffset)) {
-        const { blockOffset: offset, length } = extent;
-        if (run === undefined || offset > run.offset + run.length + GAP_BYTES_MAX) {
-          run = { id, offset, length };
-        }
-        run.length = Math.max(run.length, offset + length - run.offset);
-        this.#runs.set(extent, run);
+      for (const { items, ...range } of runsOf(extents, rangeInBlock, GAP_BYTES_MAX)) {
+        const run = { id, ...range };
+        for (const extent of items) this.#runs.set(extent, run);
       }
     }
     if (chunks.length > 0) void this.#begin(chunks[0]!);

@@ -2,10 +2,11 @@ import { forEachLimited } from '../base/async.ts';
 import { toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
+import { runsOf } from '../base/runs.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import { hashBlock } from '../content/block-hash.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
-import { type BackupEntry, type BackupManifest, BackupPage, type Bundle } from '../gen/ringfs/v1/backup.ts';
+import { type BackupEntry, type BackupManifest, BackupPage } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
@@ -84,22 +85,16 @@ export class Repository {
 
   /** Reads neighbours in a bundle with one request. It leaves out what only `block` can judge. */
   async smallBlocks(ids: Iterable<BlockId>): Promise<Map<BlockId, HashedBlock>> {
-    const runs: { name: string; offset: number; length: number; blocks: Bundle['blocks'] }[] = [];
-    for (const { name, blocks } of this.index.bundlesOf(ids)) {
-      for (const block of blocks.toSorted((a, b) => a.offset - b.offset)) {
-        let run = runs.at(-1);
-        if (run?.name !== name || block.offset > run.offset + run.length + GAP_BYTES_MAX) {
-          run = { name, offset: block.offset, length: 0, blocks: [] };
-          runs.push(run);
-        }
-        run.length = block.offset + block.size - run.offset;
-        run.blocks.push(block);
-      }
-    }
+    const runs = [...this.index.bundlesOf(ids)].flatMap(({ name, blocks }) =>
+      runsOf(blocks, ({ offset, size }) => ({ offset, length: size }), GAP_BYTES_MAX).map((run) => ({
+        name,
+        ...run,
+      })),
+    );
     const found = new Map<BlockId, HashedBlock>();
     await forEachLimited(runs, BLOCKS_IN_FLIGHT_MAX, async (run) => {
       const bytes = await readObject(this.store, run.name, { offset: run.offset, length: run.length });
-      for (const { id, offset, size } of run.blocks) {
+      for (const { id, offset, size } of run.items) {
         const block = bytes && blockOfForm(idOf(id), bytes.subarray(offset - run.offset).subarray(0, size));
         if (block !== undefined) found.set(block.id, block);
       }

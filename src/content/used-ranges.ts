@@ -3,10 +3,14 @@ import { firstIndexWhere } from '../base/bisect.ts';
 import { concatBytes } from '../base/bytes.ts';
 import { getOrInsert } from '../base/get-or-insert.ts';
 import type { BlockId } from '../base/ids.ts';
+import { runsOf } from '../base/runs.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
+import type { ByteRange } from '../ports/object-store.ts';
 import { blockOf } from './extents.ts';
 
 type Use = Pick<Extent, 'blockOffset' | 'length'>;
+
+export const rangeInBlock = ({ blockOffset: offset, length }: Use): ByteRange => ({ offset, length });
 
 /** The extents that lie in each block. Inline extents are left out. */
 export function extentsByBlock(extents: Iterable<Extent>): Map<BlockId, Extent[]> {
@@ -26,15 +30,12 @@ export class UsedRanges {
   /** Of the trimmed block. */
   readonly length: number = 0;
   /** Sorted and apart. `at` is the place in the trimmed block. */
-  readonly #ranges: { readonly from: number; to: number; readonly at: number }[] = [];
+  readonly #ranges: { readonly from: number; readonly to: number; readonly at: number }[] = [];
 
   constructor(uses: readonly Use[]) {
-    for (const { blockOffset: from, length } of uses.toSorted((a, b) => a.blockOffset - b.blockOffset)) {
-      const last = this.#ranges.at(-1);
-      if (last !== undefined && from <= last.to) last.to = Math.max(last.to, from + length);
-      else this.#ranges.push({ from, to: from + length, at: this.length });
-      const range = this.#ranges.at(-1)!;
-      this.length = range.at + range.to - range.from;
+    for (const { offset: from, length } of runsOf(uses, rangeInBlock)) {
+      this.#ranges.push({ from, to: from + length, at: this.length });
+      this.length += length;
     }
   }
 

@@ -1,3 +1,4 @@
+import { runsOf } from '../../base/runs.ts';
 import type { IndexEntry } from './block-index.ts';
 import type { SegmentFile } from './files.ts';
 import { RECORD_TOUCH, recordSize } from './format.ts';
@@ -32,23 +33,13 @@ export function isUnconfirmed(
 export async function confirmRecords(file: SegmentFile, records: readonly ScannedRecord[]): Promise<void> {
   if (records.length === 0) return;
   try {
-    for (const { from, to } of rangesOf(records)) await writeAgain(file, from, to);
+    const runs = runsOf(records, (each) => ({ offset: each.offset, length: recordSize(each.type, each) }));
+    for (const { offset, length } of runs) await writeAgain(file, offset, offset + length);
   } catch (error) {
     // A file system that copies on write needs space for this. A full store must still open.
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
   }
   await file.sync();
-}
-
-function rangesOf(records: readonly ScannedRecord[]): { from: number; to: number }[] {
-  const ranges: { from: number; to: number }[] = [];
-  for (const record of records) {
-    const to = record.offset + recordSize(record.type, record);
-    const last = ranges.at(-1);
-    if (last?.to === record.offset) last.to = to;
-    else ranges.push({ from: record.offset, to });
-  }
-  return ranges;
 }
 
 async function writeAgain(file: SegmentFile, from: number, to: number): Promise<void> {
