@@ -1,9 +1,8 @@
-import { assert, defined } from '../../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 import { deferred } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
-import type { BlockTarget } from '../../content/block-upload.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type {
@@ -14,18 +13,14 @@ import type {
   TopologyRequest,
 } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, CommitResult } from '../../gen/ringfs/v1/namespace.ts';
-import type { CommitOutcome, InheritedCommit, InodeChange, Takeover } from '../../ports/meta-service.ts';
+import type { InodeChange } from '../../ports/meta-service.ts';
 import type { PeerHealthExchange } from '../../ports/peer-health.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import { RunningTime } from '../../ports/running-time.ts';
-import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Deadline } from '../deadline.ts';
 import { CLIENT_CALL_SILENCE_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
-import { BatchRecords } from '../state/batches.ts';
-import { type CommitRecorder, inheritedCommits, type RecordedCommit } from '../state/commits.ts';
 import { atomically } from '../state/intent-log.ts';
 import { SessionRecords } from '../state/session.ts';
-import { InheritedWrites } from '../state/writes.ts';
 import { type CacheToken, MetaCache } from './cache/meta-cache.ts';
 import { StaleCache } from './cache/stale-cache.ts';
 import type { CommitBody, Entry } from './commits/commit-entry.ts';
@@ -67,6 +62,8 @@ export class ClientState {
   /** Undefined if this client never works ahead. Without delegations, it passes each change on. */
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
+  /** Undefined without an intent log. */
+  readonly records: SessionRecords | undefined;
   root: Ino = ROOT_INO;
   hasPath = false;
   /** See `MetaService.blockCredit`. It counts while the lease is held. */
@@ -82,8 +79,6 @@ export class ClientState {
   /** Recoveries of the cluster that this client has met. */
   recoveries = 0;
   readonly #c: MetaClientComponents;
-  /** Undefined without an intent log. */
-  readonly #records: SessionRecords | undefined;
   readonly #timeoutMs: number;
   readonly #isHard: MetaClientOptions['isHard'];
   readonly #clock: SleepClock;
@@ -103,9 +98,9 @@ export class ClientState {
     this.host = options.clientName.replace(/[:/].*/s, '');
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
     this.#isHard = options.isHard;
-    this.#records = components.intents && new SessionRecords(components.intents);
+    this.records = components.intents && new SessionRecords(components.intents);
     this.numbers = new Renumbering(components.intents);
-    this.#learnRights(this.#records?.client?.rights);
+    this.#learnRights(this.records?.client?.rights);
     this.session = new Session(random, options);
     this.listeners = new Listeners(logger);
     this.time = new ClusterTime(timers);
@@ -177,58 +172,6 @@ export class ClientState {
     if (mayWorkAhead) this.writeBehind = this.#makeWriteBehind(options);
   }
 
-  /**
-   * Puts this client into the state of a dead one whose connection has just ended. To be called
-   * before the first connection. Throws TakeoverError.
-   */
-  takeOver(target: BlockTarget): Takeover {
-    const log = defined(this.#c.intents, 'an intent log');
-    const { commits, writeBehind } = this;
-    const session = this.#records!.inherited();
-    const writes = new InheritedWrites(log);
-    const batches = BatchRecords.inherit(log, writes);
-    if (writeBehind === undefined && batches.length > 0) {
-      throw new TakeoverError('a client without write-behind cannot send pending changes');
-    }
-    this.session.resume(session);
-    this.leader.servers.setMembers(session.servers);
-    commits.resume(session);
-    const outcomes: Promise<unknown>[] = [];
-    const inDoubt = inheritedCommits(log, writes).flatMap((commit) => this.#withdraw(commit, outcomes));
-    if (writeBehind !== undefined) {
-      writeBehind.delegations.lastIno = session.lastIno;
-      for (const batch of batches) writeBehind.inherit(batch, writes, target);
-      writeBehind.takeOver();
-    }
-    commits.resumed();
-    return {
-      keptWrites: new Set(batches.flatMap((batch) => batch.writes.map(({ id }) => id))),
-      commits: inDoubt,
-      // The leader recalls no lease for a change of the same session.
-      settled: Promise.all([this.connectedOnce, ...outcomes]).then(() => this.dropAll()),
-      within: (work, signal) => this.deadline('takeover', signal).race(work),
-      progress: () => this.runningTime.progress(),
-    };
-  }
-
-  /** The caller of the commit is gone. If it has not taken effect, it runs again from the start. */
-  #withdraw(commit: RecordedCommit, outcomes: Promise<unknown>[]): InheritedCommit | [] {
-    const { sequence, purpose } = commit;
-    const withdraw = (recorder: CommitRecorder): Promise<CommitOutcome> => {
-      const outcome = this.commits.withdrawInherited(sequence, recorder);
-      outcomes.push(outcome);
-      return outcome;
-    };
-    if (commit.isReplayed) {
-      // Only a client with write-behind reintegrates.
-      this.writeBehind!.log.replays.transcript!.inheritStep(commit, withdraw);
-      return [];
-    }
-    if (sequence === 0) return { purpose, outcome: () => Promise.resolve('unknown') };
-    const outcome = withdraw(commit.recorder());
-    return { purpose, outcome: () => this.deadline('commit', undefined).race(outcome) };
-  }
-
   /** Only a hello tells the leader, so the client connects again. Never rejects. */
   async workAhead(): Promise<void> {
     assert(this.writeBehind !== undefined, 'the client may work ahead');
@@ -283,7 +226,7 @@ export class ClientState {
     const lastIno = this.writeBehind?.delegations.lastIno ?? 0;
     atomically(intents, () => {
       entry.body.recorder?.numbered(entry);
-      this.#records?.window.update({
+      this.records?.window.update({
         session,
         nextSequence,
         lastBatch,
@@ -298,7 +241,7 @@ export class ClientState {
     const { clusterId, id: session, nonce } = this.session.ticket;
     if (session === 0) return;
     const servers = [...this.leader.servers.members];
-    this.#records?.session.update({ clusterId, session, nonce, cluster: this.session.known, servers });
+    this.records?.session.update({ clusterId, session, nonce, cluster: this.session.known, servers });
   }
 
   #makeCredit(): Credit {

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { assert, defined } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
@@ -49,6 +49,7 @@ import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
+import { takeOver } from './take-over.ts';
 import type { Adoption, UnsentChanges } from './write-behind/log/change-log.ts';
 import { Packer } from './write-behind/log/packer.ts';
 
@@ -270,7 +271,7 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   takeOver(blocks: BlockService): Takeover {
-    const takeover = this.#state.takeOver({ meta: this, blocks });
+    const takeover = takeOver(this.#state, defined(this.#c.intents, 'an intent log'), { meta: this, blocks });
     this.#state.leader.start();
     return takeover;
   }
