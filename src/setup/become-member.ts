@@ -7,7 +7,7 @@ import { isWithin } from '../base/is-within.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
-import { checkMount, requireUnits } from './checks.ts';
+import { checkMount, requireUnits, type SetupFlags } from './checks.ts';
 import { DRY_RUN_END, execute, installedCommand, say } from './execute.ts';
 import { mountOptionsOf, shellWord } from './file-texts.ts';
 import { thisInstallation } from './installation.ts';
@@ -24,13 +24,6 @@ import { SERVICE_USER } from './steps.ts';
 
 /** Time without progress of a request to the cluster. */
 export const CLUSTER_TIMEOUT_MS = 60_000;
-
-export interface SetupFlags extends DryRunFlags {
-  readonly name?: string | undefined;
-  readonly advertise?: string | undefined;
-  readonly data?: string | undefined;
-  readonly mount?: string | undefined;
-}
 
 export const describe = ({ role, name, server }: MachineRecord): string =>
   `the ${role} ${name}${server === undefined ? '' : ` at ${server.advertise}`}`;

@@ -21,7 +21,14 @@ import { type DryRunFlags, formatBytes } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { listenAddressOf } from './file-texts.ts';
 import { closedAncestorOf } from './installation.ts';
-import { hiddenFolderOf, isLeftFolder, keyFileOf, mountFile, serverFile } from './layout.ts';
+import {
+  DEFAULT_SERVER_DATA,
+  hiddenFolderOf,
+  isLeftFolder,
+  keyFileOf,
+  mountFile,
+  serverFile,
+} from './layout.ts';
 import type { MachineView } from './machine-view.ts';
 
 /** Checks that come before the first change. Each one throws CliError or MountError. */
@@ -29,6 +36,13 @@ import type { MachineView } from './machine-view.ts';
 const CONNECT_MS_MAX = 10_000;
 /** The reserves of a server leave little of such a disk for blocks. */
 const SMALL_DISK_BYTES = 2 ** 30;
+
+export interface SetupFlags extends DryRunFlags {
+  readonly name?: string | undefined;
+  readonly advertise?: string | undefined;
+  readonly data?: string | undefined;
+  readonly mount?: string | undefined;
+}
 
 /** Runs one command of the setup at a time, as root. */
 export async function asSetup(command: string, flags: DryRunFlags, work: () => Promise<void>): Promise<void> {
@@ -64,7 +78,7 @@ function takeLock(): () => void {
   }
 }
 
-export function defaultName(): string {
+function defaultName(): string {
   const [name = ''] = hostname().split('.');
   if (isServerId(name) && name !== 'localhost') return name;
   throw usageError(
@@ -102,7 +116,7 @@ function warnOfSmallDisk(data: string): void {
   );
 }
 
-export function checkData(machine: MachineView, data: string, mount: string | undefined): void {
+function checkData(machine: MachineView, data: string, mount: string | undefined): void {
   const another = 'name another directory with --data DIR';
   const barrier = (machine.hasSystemd ? hiddenFolderOf(data) : undefined) ?? closedAncestorOf(data);
   if (barrier !== undefined) throw new CliError(`the service cannot reach ${data} in ${barrier}`, another);
@@ -138,7 +152,19 @@ export async function checkMount(directory: string): Promise<void> {
   });
 }
 
-/** Runs `work` while the port of a future server accepts connections. */
+/** Checks a machine that is to get this role. Returns its settings, with their defaults. */
+export async function checkNewMachine(
+  machine: MachineView,
+  role: 'server' | 'client',
+  { name = defaultName(), data = DEFAULT_SERVER_DATA, mount }: SetupFlags,
+): Promise<{ name: string; data: string; mount: string | undefined }> {
+  requireNoSettings(machine);
+  if (role === 'server') checkData(machine, data, mount);
+  if (mount !== undefined) await checkMount(mount);
+  return { name, data, mount };
+}
+
+/** Checks the address of a future server, and runs `work` while its port accepts connections. */
 export async function whileListening<T>(advertise: string, work: () => Promise<T>): Promise<T> {
   const { host, port } = splitAddress(listenAddressOf(advertise));
   const listener = createServer((socket) => socket.on('error', () => {}).destroy());
@@ -154,14 +180,15 @@ export async function whileListening<T>(advertise: string, work: () => Promise<T
     );
   }
   try {
+    await checkOwnAddress(advertise);
     return await work();
   } finally {
     listener.close();
   }
 }
 
-/** Call it while listening. A server and its commands use its advertised address too. */
-export async function checkOwnAddress(advertise: string): Promise<void> {
+/** A server and its commands use its advertised address too. */
+async function checkOwnAddress(advertise: string): Promise<void> {
   const { host, port } = splitAddress(advertise);
   if (port < 1024) throw usageError(`the service may not use port ${port}`, 'choose one from 1024 on');
   const socket = connect({ host, port, timeout: CONNECT_MS_MAX });

@@ -15,20 +15,11 @@ import {
   planPreparation,
   prepare,
   resumed,
-  type SetupFlags,
   tellState,
 } from './become-member.ts';
-import {
-  asSetup,
-  checkData,
-  checkMount,
-  checkOwnAddress,
-  defaultName,
-  requireNoSettings,
-  whileListening,
-} from './checks.ts';
+import { asSetup, checkNewMachine, type SetupFlags, whileListening } from './checks.ts';
 import { say } from './execute.ts';
-import { DEFAULT_PORT, DEFAULT_SERVER_DATA, keyFileOf } from './layout.ts';
+import { DEFAULT_PORT, keyFileOf } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { type MachineRecord, readRecord } from './record.ts';
 
@@ -55,12 +46,9 @@ async function chooseAddress(): Promise<string> {
 
 /** Checks the machine, and changes nothing. Throws CliError. */
 async function newCluster(machine: MachineView, flags: SetupFlags): Promise<MachineRecord> {
-  const { name = defaultName(), data = DEFAULT_SERVER_DATA, mount } = flags;
-  requireNoSettings(machine);
-  checkData(machine, data, mount);
-  if (mount !== undefined) await checkMount(mount);
+  const { name, data, mount } = await checkNewMachine(machine, 'server', flags);
   const advertise = flags.advertise ?? (await chooseAddress());
-  await whileListening(advertise, () => checkOwnAddress(advertise));
+  await whileListening(advertise, () => Promise.resolve());
   const server = { advertise, data, roles: ['meta', 'block'], rejoin: false };
   const key = newKeyFile(false);
   return {

@@ -9,24 +9,8 @@ import type { Invitation } from '../io/tls/invitation.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import { warn } from '../text/terminal-text.ts';
 import { addressTowards, withPort } from './address.ts';
-import {
-  becomeMember,
-  describe,
-  planPreparation,
-  prepare,
-  resumed,
-  type SetupFlags,
-  tellState,
-} from './become-member.ts';
-import {
-  asSetup,
-  checkData,
-  checkMount,
-  checkOwnAddress,
-  defaultName,
-  requireNoSettings,
-  whileListening,
-} from './checks.ts';
+import { becomeMember, describe, planPreparation, prepare, resumed, tellState } from './become-member.ts';
+import { asSetup, checkNewMachine, requireNoSettings, type SetupFlags, whileListening } from './checks.ts';
 import { execute } from './execute.ts';
 import {
   invitationOfArgument,
@@ -34,7 +18,7 @@ import {
   refuseReusable,
   warnOfArgument,
 } from './invitation-input.ts';
-import { DEFAULT_PORT, DEFAULT_SERVER_DATA, keyFileOf, recordFile } from './layout.ts';
+import { DEFAULT_PORT, keyFileOf, recordFile } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { type MachineRecord, readRecord, recordStep } from './record.ts';
 
@@ -89,11 +73,8 @@ async function newcomer(
   invitation: Invitation,
   flags: JoinFlags,
 ): Promise<MachineRecord> {
-  const { name = defaultName(), data = DEFAULT_SERVER_DATA, mount } = flags;
   const { kind: role, servers } = invitation;
-  requireNoSettings(machine);
-  if (role === 'server') checkData(machine, data, mount);
-  if (mount !== undefined) await checkMount(mount);
+  const { name, data, mount } = await checkNewMachine(machine, role, flags);
   const record = { state: 'asking', command: 'join', host: hostname(), role, name, servers, mount } as const;
   if (role === 'client') return record;
   const advertise = flags.advertise ?? withPort(await addressTowards(servers), DEFAULT_PORT);
@@ -116,9 +97,7 @@ async function getAdmitted(
   const wish = { name: asking.name, claim, replace: flags.replace === true, ...(address && { address }) };
   const trial = (dialBack: boolean): Promise<Welcome> =>
     redeem(invitation, { ...wish, dryRun: true, dialBack }, REDEEM_TIMEOUT_MS);
-  let welcome = await (address === undefined
-    ? trial(false)
-    : whileListening(address, () => checkOwnAddress(address).then(() => trial(true))));
+  let welcome = await (address === undefined ? trial(false) : whileListening(address, () => trial(true)));
   if (flags.isArgument === true) refuseReusable(invitation, welcome);
   const skewMs = Math.abs(welcome.clockMs - Date.now());
   if (skewMs > CLOCK_SKEW_MS_MAX) {
