@@ -2,7 +2,12 @@
 import path from 'node:path';
 import { isConnected } from '../../../../mount/keeper/holder.ts';
 import { askKeeper, connectToKeeper } from '../../../../mount/keeper/keeper-socket.ts';
-import { isAlive, type KeptMount, type Program } from '../../../../mount/keeper/kept-mount.ts';
+import {
+  isAlive,
+  type KeptMount,
+  type KeptState,
+  type Program,
+} from '../../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../../mount/keeper/kept-program.ts';
 import { describeMount, fileSystemMounts, isOwnMount } from '../../../../mount/local-mounts.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
@@ -147,13 +152,7 @@ async function plan(
     throw new CliError(`${directory} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
   }
   const kept = await replaceable(mounted);
-  const { keeper, keepsPackages } = kept.state;
-  if (keepsPackages === undefined && isAlive(keeper)) {
-    throw new CliError(
-      `${directory} was not replaced: its keeper runs a RingFS before 0.4.0`,
-      `run kill -KILL ${keeper.pid} and this command again; if a supervisor watches that process, ${REMOUNT}`,
-    );
-  }
+  refuseOldKeeper(directory, kept.state);
   const old = kept.state.settings as MountSettings;
   const wanted = words[1] === undefined ? withFlags(old, flags) : await requestedSettings(words, flags);
   // As at its start, a further mount point has no say in the options of the worker.
@@ -172,6 +171,15 @@ async function plan(
   const problem = await problemOfSuccession(kept.folder, { program: ownProgram(), key: settings.key });
   if (problem !== undefined) throw new CliError(`${directory} was not replaced: ${problem}`);
   return { mounted, kept, settings };
+}
+
+/** Throws CliError while a keeper runs that cannot start a worker of this release. */
+export function refuseOldKeeper(directory: string, state: Pick<KeptState, 'keeper' | 'keepsPackages'>): void {
+  if (state.keepsPackages === true || !isAlive(state.keeper)) return;
+  throw new CliError(
+    `${directory} was not replaced: its keeper runs a RingFS before 0.4.0`,
+    `run kill -KILL ${state.keeper.pid} and this command again; if a supervisor watches that process, ${REMOUNT}`,
+  );
 }
 
 async function replaceable(mounted: MountEntry): Promise<KeptMount> {
