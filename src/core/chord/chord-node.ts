@@ -2,20 +2,9 @@ import { unreachable } from '../../base/assert.ts';
 import { Fingers } from './fingers.ts';
 import { addPowerOfTwo, isBetween, type Position } from './identifiers.ts';
 import { closestOwn, ownersOf, successorOf } from './owners.ts';
-import type { Placement } from './placement.ts';
 import { type Purpose, Requests, type Via } from './requests.ts';
 import { isSufficient, reconcile, type SuccessorList } from './successor-list.ts';
-import {
-  CHORD_LIMITS,
-  type ChordBody,
-  type ChordConfig,
-  type ChordLimits,
-  type ChordMessage,
-  type ChordReply,
-  type ChordRequest,
-  type Member,
-  type OwnersAnswer,
-} from './types.ts';
+import type { ChordBody, ChordMessage, ChordReply, ChordRequest, Member, OwnersAnswer } from './types.ts';
 import { sameMember, type VirtualNode } from './virtual-node.ts';
 import { VirtualNodes } from './virtual-nodes.ts';
 
@@ -39,77 +28,13 @@ const NO_REPLY: ChordReply = { predecessor: undefined, successors: [], done: tru
  * - Liveness belongs to the machine. If it does not answer, all its virtual nodes are dropped at
  *   once. For a while, reports of other machines do not bring them back.
  */
-export class ChordNode {
-  readonly nodeId: string;
-  readonly address: string;
-  readonly #limits: ChordLimits;
-  readonly #own: VirtualNodes;
+export class ChordNode extends VirtualNodes {
   readonly #requests = new Requests();
-  readonly #fingers: Fingers;
+  readonly #fingers = new Fingers(this, this.#requests, this.limits);
   #left = false;
 
-  constructor(config: ChordConfig) {
-    this.nodeId = config.nodeId;
-    this.address = config.address;
-    this.#limits = { ...CHORD_LIMITS, ...config.limits };
-    this.#own = new VirtualNodes(config, this.#limits);
-    this.#fingers = new Fingers(this.#own, this.#requests, this.#limits);
-  }
-
-  /** Changes with every change of a successor list or a predecessor. */
-  get version(): number {
-    return this.#own.version;
-  }
-
-  get virtualNodes(): readonly VirtualNode[] {
-    return this.#own.all;
-  }
-
-  get ownMembers(): readonly Member[] {
-    return this.#own.rules.own;
-  }
-
-  /** Machines among the successors of the own virtual nodes. This machine may be one of them. */
-  get machines(): ReadonlySet<string> {
-    return this.#own.machines;
-  }
-
-  /**
-   * True once every virtual node has found its place and has a successor list of sufficient length.
-   */
-  get settled(): boolean {
-    return this.#own.settled;
-  }
-
-  /** Whether the machine was reported down and not heard of since. */
-  isSuspected(nodeId: string): boolean {
-    return this.#own.isSuspected(nodeId);
-  }
-
-  /** All members that this machine knows of, its own included, sorted by position. */
-  knownMembers(): Member[] {
-    return this.#own.knownMembers();
-  }
-
-  /** Fraction of the circle whose keys have this machine as their first successor. */
-  ringShare(): number {
-    return this.#own.ringShare();
-  }
-
   owners(key: Position, count: number): OwnersAnswer {
-    return ownersOf(this.#own.all, key, count, this.placement);
-  }
-
-  get placement(): Placement {
-    return this.#own.rules.placement;
-  }
-
-  /**
-   * Sets the rules for where blocks may lie. Owners change, and successor lists may have to reach
-   * further.
-   */
-  place(placement: Placement): void {
-    this.#own.place(placement);
+    return ownersOf(this.virtualNodes, key, count, this.placement);
   }
 
   /** Takes the messages that have to be sent, in order. */
@@ -118,13 +43,13 @@ export class ChordNode {
   }
 
   /** To be called once per unit of time (see CHORD_LIMITS). */
-  tick(): void {
-    this.#own.tick();
+  override tick(): void {
+    super.tick();
     if (this.#left) return;
-    for (const node of this.#own.all) {
-      if (node.stabilizeAt <= this.#own.now && !node.stabilizing) this.#stabilize(node);
-      if (node.checkPredecessorAt <= this.#own.now) this.#checkPredecessor(node);
-      if (node.fixFingerAt <= this.#own.now) this.#fingers.fix(node);
+    for (const node of this.virtualNodes) {
+      if (node.stabilizeAt <= this.now && !node.stabilizing) this.#stabilize(node);
+      if (node.checkPredecessorAt <= this.now) this.#checkPredecessor(node);
+      if (node.fixFingerAt <= this.now) this.#fingers.fix(node);
     }
   }
 
@@ -134,14 +59,14 @@ export class ChordNode {
    */
   contact(address: string): void {
     if (this.#left || address === this.address) return;
-    for (const node of this.#own.all) this.#place(node, { address, nodeId: undefined });
+    for (const node of this.virtualNodes) this.#place(node, { address, nodeId: undefined });
   }
 
   /** Tells the neighbours that this machine leaves, and stops. */
   leave(): void {
     if (this.#left) return;
     const told = new Set<string>();
-    for (const node of this.#own.all) {
+    for (const node of this.virtualNodes) {
       const others = node.successors.members.filter((m) => m.nodeId !== this.nodeId);
       const predecessor = node.predecessor?.nodeId === this.nodeId ? undefined : node.predecessor;
       for (const neighbor of [predecessor, others[0]]) {
@@ -157,7 +82,7 @@ export class ChordNode {
   /** Answers the request of another machine. Undefined: this machine has no such virtual node. */
   handle(request: ChordRequest): ChordReply | undefined {
     if (this.#left || request.sender.nodeId === this.nodeId) return undefined;
-    const target = request.target === undefined ? this.#own.all[0] : this.#own.at(request.target);
+    const target = request.target === undefined ? this.virtualNodes[0] : this.at(request.target);
     if (target === undefined) return undefined;
     if (request.body.kind === 'leave') {
       this.#handleLeave(request.sender, target, request.body.successors);
@@ -174,10 +99,10 @@ export class ChordNode {
         return NO_REPLY;
       case 'find': {
         const { key } = request.body;
-        const closest = closestOwn(this.#own.all, key);
+        const closest = closestOwn(this.virtualNodes, key);
         this.#expectJoin(closest, request.sender);
-        if (!this.#own.isReliable(closest)) return NO_REPLY;
-        const found = successorOf(this.#own.all, key);
+        if (!this.isReliable(closest)) return NO_REPLY;
+        const found = successorOf(this.virtualNodes, key);
         return { ...NO_REPLY, done: found.done, result: found.member };
       }
       default:
@@ -222,29 +147,15 @@ export class ChordNode {
     const purpose = this.#requests.take(id);
     if (purpose.kind === 'stabilize') {
       purpose.node.stabilizing = false;
-      purpose.node.stabilizeAt = this.#own.now + 1;
+      purpose.node.stabilizeAt = this.now + 1;
     }
     if (reason === 'member-unknown' && 'asked' in purpose) {
       const { position } = purpose.asked;
-      this.#own.drop((member) => member.position === position);
+      this.drop((member) => member.position === position);
     }
     if (purpose.kind === 'candidate' && purpose.placing !== undefined) {
       this.#placeBehind(purpose, purpose.placing);
     }
-  }
-
-  /**
-   * The machine does not answer. Drops its virtual nodes, and ignores reports about them for a
-   * while.
-   */
-  nodeDown(nodeId: string): void {
-    if (nodeId === this.nodeId) return;
-    this.#own.suspect(nodeId);
-  }
-
-  /** The machine has sent a message, so it is alive. */
-  nodeHeard(nodeId: string): void {
-    this.#own.trust(nodeId);
   }
 
   /** Asks `via` for the successor of `behind`. */
@@ -264,7 +175,7 @@ export class ChordNode {
     { via, hops }: { readonly via: Via; readonly hops: number },
   ): void {
     if (node.placed) return;
-    if (hops >= this.#limits.hopsMax) {
+    if (hops >= this.limits.hopsMax) {
       node.placeTries++;
       return;
     }
@@ -272,20 +183,20 @@ export class ChordNode {
   }
 
   #stabilize(node: VirtualNode): void {
-    const others = node.placed ? [] : this.#own.otherMachines();
+    const others = node.placed ? [] : this.otherMachines();
     if (others.length > 0) {
       // If all machines have lost their places, they wait for each other. After enough tries, the
       // node trusts its own list.
-      if (node.placeTries > this.#limits.placeTriesMax) this.#own.setPlaced(node);
-      else this.#place(node, others[this.#own.now % others.length]!);
+      if (node.placeTries > this.limits.placeTriesMax) this.setPlaced(node);
+      else this.#place(node, others[this.now % others.length]!);
     }
-    const { stabilizeTicks, stabilizeQuietTicks } = this.#limits;
+    const { stabilizeTicks, stabilizeQuietTicks } = this.limits;
     const pause = node.quietRounds >= 3 ? stabilizeQuietTicks : stabilizeTicks;
-    node.stabilizeAt = this.#own.now + (others.length > 0 ? 1 : pause);
+    node.stabilizeAt = this.now + (others.length > 0 ? 1 : pause);
     let successor = node.successors.members[0];
     if (successor === undefined && node.predecessor !== undefined) {
       // A ring of one has no successor. The first other member becomes predecessor and successor.
-      this.#own.setSuccessors(node, reconcile(node.self.position, [node.predecessor], this.#own.rules));
+      this.setSuccessors(node, reconcile(node.self.position, [node.predecessor], this.rules));
       successor = node.successors.members[0];
     }
     if (successor === undefined) return;
@@ -299,14 +210,14 @@ export class ChordNode {
     if (first?.position !== asked.position) return;
     const between = reply.predecessor;
     const { position } = node.self;
-    this.#own.setSuccessors(node, this.#listFrom(node, asked, reply));
-    if (!isSufficient(node.successors, this.#own.rules)) node.quietRounds = 0;
+    this.setSuccessors(node, this.#listFrom(node, asked, reply));
+    if (!isSufficient(node.successors, this.rules)) node.quietRounds = 0;
     this.#extend(node);
     const closer =
       between !== undefined &&
-      !this.#own.isExcluded(between) &&
+      !this.isExcluded(between) &&
       isBetween(position, between.position, asked.position) &&
-      this.#own.at(between.position) === undefined;
+      this.at(between.position) === undefined;
     if (closer) this.#askNeighbors(node, between, { kind: 'candidate', node, asked: between });
     else if (between?.position !== position) this.#notify(node, asked);
   }
@@ -316,19 +227,19 @@ export class ChordNode {
     const first = node.successors.members[0];
     const { position } = node.self;
     if (first !== undefined && !isBetween(position, asked.position, first.position)) return;
-    if (asked.position === position || this.#own.isExcluded(asked)) return;
-    if (knowsOnlyItself(asked, reply) && !this.#own.alone) {
+    if (asked.position === position || this.isExcluded(asked)) return;
+    if (knowsOnlyItself(asked, reply) && !this.alone) {
       // The machine of `asked` is still joining and knows only its own virtual nodes. As a
       // successor, `asked` would hide all other members.
       this.#notify(node, asked);
-      this.#own.wake(node);
+      this.wake(node);
       return;
     }
     const list = this.#listFrom(node, asked, reply);
-    if (placing !== undefined) this.#own.setPlaced(node);
-    this.#own.setSuccessors(node, list);
+    if (placing !== undefined) this.setPlaced(node);
+    this.setSuccessors(node, list);
     if (reply.predecessor?.position !== position) this.#notify(node, asked);
-    this.#own.wake(node);
+    this.wake(node);
   }
 
   /** The successor list of `node`: `asked`, followed by the list that `asked` sent. */
@@ -337,23 +248,23 @@ export class ChordNode {
     // A machine that has just started knows only its own virtual nodes. Its list skips all other
     // members and is ignored.
     const successors = knowsOnlyItself(asked, reply) ? [] : reply.successors;
-    const told = reconcile(position, [asked, ...successors], this.#own.rules);
+    const told = reconcile(position, [asked, ...successors], this.rules);
     const last = told.members.at(-1);
     const hasSegment = told.members.some((m) => m.nodeId === this.nodeId);
-    if (last === undefined || hasSegment || isSufficient(told, this.#own.rules)) return told;
+    if (last === undefined || hasSegment || isSufficient(told, this.rules)) return told;
     // A short list shows that the peer has not found all its places yet. If this node has found its
     // own, its old list still holds for the members after the last one in the new list.
     const known = node.placed ? node.successors.members : [];
     const behind = known.filter((m) => isBetween(last.position, m.position, position));
     return {
-      members: reconcile(position, [...told.members, ...behind], this.#own.rules).members,
+      members: reconcile(position, [...told.members, ...behind], this.rules).members,
       whole: false,
     };
   }
 
   #extend(node: VirtualNode): void {
     const last = node.segment.members.at(-1);
-    if (last === undefined || node.segment.end !== 'open' || isSufficient(node.successors, this.#own.rules)) {
+    if (last === undefined || node.segment.end !== 'open' || isSufficient(node.successors, this.rules)) {
       return;
     }
     this.#askNeighbors(node, last, { kind: 'extend', node, asked: last });
@@ -362,11 +273,11 @@ export class ChordNode {
   #onExtension(node: VirtualNode, asked: Member, reply: ChordReply): void {
     if (node.segment.members.at(-1)?.position !== asked.position) return;
     const told = [...node.segment.members, ...reply.successors];
-    this.#own.setSuccessors(node, reconcile(node.self.position, told, this.#own.rules));
+    this.setSuccessors(node, reconcile(node.self.position, told, this.rules));
   }
 
   #notify(node: VirtualNode, successor: Member): void {
-    const local = this.#own.at(successor.position);
+    const local = this.at(successor.position);
     if (local !== undefined) this.#rectify(local, node.self);
     else {
       this.#requests.send(
@@ -385,18 +296,18 @@ export class ChordNode {
    */
   #rectify(node: VirtualNode, candidate: Member): void {
     const { position } = node.self;
-    if (candidate.position === position || this.#own.isExcluded(candidate)) return;
+    if (candidate.position === position || this.isExcluded(candidate)) return;
     const present = node.predecessor;
     const renewed = present?.position === candidate.position && !sameMember(present, candidate);
     if (present !== undefined && !renewed && !isBetween(present.position, candidate.position, position)) {
       return;
     }
-    this.#own.setPredecessor(node, candidate);
-    if (this.#own.alone) this.contact(candidate.address);
-    if (node.successors.members.length === 0) this.#own.wake(node);
+    this.setPredecessor(node, candidate);
+    if (this.alone) this.contact(candidate.address);
+    if (node.successors.members.length === 0) this.wake(node);
     // If the former predecessor is one of our virtual nodes, its successor has changed.
-    const former = present === undefined ? undefined : this.#own.at(present.position);
-    if (former !== undefined) this.#own.wake(former);
+    const former = present === undefined ? undefined : this.at(present.position);
+    if (former !== undefined) this.wake(former);
   }
 
   /**
@@ -406,18 +317,18 @@ export class ChordNode {
   #expectJoin(node: VirtualNode, sender: Member): void {
     const first = node.successors.members[0];
     if (first !== undefined && isBetween(node.self.position, sender.position, first.position)) {
-      this.#own.wake(node);
+      this.wake(node);
     }
   }
 
   #planPredecessorCheck(node: VirtualNode): void {
-    node.checkPredecessorAt = this.#own.now + this.#limits.checkPredecessorTicks;
+    node.checkPredecessorAt = this.now + this.limits.checkPredecessorTicks;
   }
 
   #checkPredecessor(node: VirtualNode): void {
     this.#planPredecessorCheck(node);
     const { predecessor } = node;
-    if (predecessor === undefined || this.#own.at(predecessor.position) !== undefined) return;
+    if (predecessor === undefined || this.at(predecessor.position) !== undefined) return;
     this.#askNeighbors(node, predecessor, { kind: 'check', node, asked: predecessor });
   }
 
@@ -431,8 +342,8 @@ export class ChordNode {
       // If the next hop is this node itself, it is the last member that the peer knows. So the peer
       // cannot name our successor, and learns it from us.
       node.placeTries += result.position === node.self.position ? LAST_KNOWN_TRIES : 0;
-      if (this.#own.isExcluded(result)) node.placeTries++;
-      if (hops >= this.#limits.hopsMax || this.#own.isExcluded(result) || result.nodeId === this.nodeId) {
+      if (this.isExcluded(result)) node.placeTries++;
+      if (hops >= this.limits.hopsMax || this.isExcluded(result) || result.nodeId === this.nodeId) {
         return;
       }
       this.#requests.find(result, node, justBehind(node.self), {
@@ -448,7 +359,7 @@ export class ChordNode {
     // The successor is known already, or it is a virtual node of this machine, perhaps from before
     // a restart. So no other machine lies in between.
     if (first?.position === result.position || result.nodeId === this.nodeId) {
-      this.#own.setPlaced(node);
+      this.setPlaced(node);
       return;
     }
     // `result` is asked even if it is suspected. An old suspicion must not keep two rings apart.
@@ -457,7 +368,7 @@ export class ChordNode {
     } else {
       // The other ring has no member between this node and `result`. So this node may be a closer
       // predecessor of `result`.
-      this.#own.setPlaced(node);
+      this.setPlaced(node);
       this.#notify(node, result);
     }
   }
@@ -467,12 +378,12 @@ export class ChordNode {
     if (target.successors.members.length > 0 && !isOnlyOwn(target, this.nodeId)) return;
     const others = successors.filter((m) => m.nodeId !== sender.nodeId);
     if (others.length > 0) {
-      this.#own.setSuccessors(target, reconcile(target.self.position, others, this.#own.rules));
+      this.setSuccessors(target, reconcile(target.self.position, others, this.rules));
     }
   }
 
   #askNeighbors(node: VirtualNode, member: Member, purpose: Purpose): void {
-    const local = this.#own.at(member.position);
+    const local = this.at(member.position);
     if (local === undefined) {
       this.#requests.send(member, member.position, node.self, { kind: 'neighbors' }, purpose);
       return;
@@ -482,7 +393,7 @@ export class ChordNode {
 
   /** The list ends with the next virtual node of the sender's machine, as its segment does. */
   #neighborsOf(node: VirtualNode, sender: Member): ChordReply {
-    const all = this.#own.isReliable(node) ? node.successors.members : [];
+    const all = this.isReliable(node) ? node.successors.members : [];
     const last = all.findIndex((m) => m.nodeId === sender.nodeId);
     const successors = last < 0 ? all : all.slice(0, last + 1);
     return { ...NO_REPLY, predecessor: node.predecessor, successors };

@@ -35,7 +35,7 @@ export class Fingers {
       return;
     }
     node.nextFinger = bit - 1;
-    const found = successorOf(this.#own.all, start);
+    const found = successorOf(this.#own.virtualNodes, start);
     if (found.done) this.#set(node, bit, found.member);
     else this.#requests.find(found.member, node, start, { kind: 'finger', node, bit, hops: 0 });
   }

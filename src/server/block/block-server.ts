@@ -47,7 +47,8 @@ import { RepairRate } from './repair-rate.ts';
 import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
 import { Scrub, type ScrubOptions } from './scrub.ts';
-import { type TierAdapters, type TierOptions, Tiers } from './tiers/tiers.ts';
+import type { TierOptions } from './tiers/parts.ts';
+import { type TierAdapters, Tiers } from './tiers/tiers.ts';
 import { errorReply, expectedErrorReply, outcomeOf } from './wire.ts';
 
 export interface BlockServerComponents {
@@ -129,7 +130,7 @@ export class BlockServer {
         clusterId,
         origin: () => registry.originAt(address),
         onDown: (other, at) => ring.nodeDown(other, at),
-        onUp: (other) => ring.nodeUp(other),
+        onUp: (other) => ring.core.nodeHeard(other),
       },
     );
     const avoids = (seed: string): boolean => registry.unconfirmed.has(seed);
@@ -209,7 +210,7 @@ export class BlockServer {
     const { known } = registry;
     registry.lineage = rest.cluster ?? registry.lineage;
     const placement = registry.update(nodes, rest.cluster?.level);
-    if (placement !== undefined) ring.place(placement);
+    if (placement !== undefined) ring.core.place(placement);
     if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();
     excess.registryUpdated(placement !== undefined);
     repair.setNodes(nodes);

@@ -1,4 +1,4 @@
-import { settlesWithin } from '../../base/async.ts';
+import { Semaphore, settlesWithin } from '../../base/async.ts';
 import { followed } from '../../core/namespace/identity.ts';
 import type { BlockNodeReport } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
@@ -34,7 +34,7 @@ export class ClusterPin {
   #known: KnownCluster | undefined;
   #saved: KnownCluster | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
-  #saving: Promise<void> | undefined;
+  readonly #saving = new Semaphore(1);
   #saveFailed = false;
   #problem: string | undefined;
 
@@ -89,16 +89,12 @@ export class ClusterPin {
       saved?.identity === stamp.identity && saved.epoch === stamp.epoch && saved.level === stamp.level;
     const isDue = !onlyIndex || this.#c.timers.nowMs() - this.#savedMs >= INDEX_SAVE_INTERVAL_MS;
     // The next report must not wait for a hung disk.
-    if (isDue && this.#saving === undefined) await settlesWithin(this.save(), SAVE_WAIT_MS, this.#c.timers);
+    if (isDue && this.#saving.used === 0) await settlesWithin(this.save(), SAVE_WAIT_MS, this.#c.timers);
   }
 
   /** Never rejects: a node with a full disk must go on, so that it can delete. */
-  async save(): Promise<void> {
-    while (this.#saving !== undefined) await this.#saving;
-    this.#saving = this.#save().finally(() => {
-      this.#saving = undefined;
-    });
-    await this.#saving;
+  save(): Promise<void> {
+    return this.#saving.run(() => this.#save());
   }
 
   async #save(): Promise<void> {

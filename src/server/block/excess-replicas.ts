@@ -1,12 +1,12 @@
+import { fromHex } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
-import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { Logger } from '../../ports/logger.ts';
 import {
   EXCESS_DROP_PAUSE_BUSY_MS,
   EXCESS_DROP_PAUSE_MS,
@@ -19,20 +19,18 @@ import {
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
+import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { pagesOf, pauseAfterWalkMs } from './walk.ts';
-import { blockIdToWire } from './wire.ts';
 
-export interface ExcessReplicasComponents {
+export interface ExcessReplicasComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
   readonly registry: RegistryView;
-  readonly pool: BlockNodePool;
   readonly local: LocalBlocks;
   readonly rateLimiter: RepairRate;
   readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 export interface ExcessReplicasOptions {
@@ -69,6 +67,7 @@ class Interrupted extends Error {
 export class ExcessReplicas extends Chore {
   readonly #c: ExcessReplicasComponents;
   readonly #options: ExcessReplicasOptions;
+  readonly #peers: PeerCopies;
   #changedAtMs: number;
   #placementChanges = 0;
   #registryUpdates = 0;
@@ -81,6 +80,7 @@ export class ExcessReplicas extends Chore {
     super(components, { intervalMs: options.graceMs, failure, run: () => this.#walk() });
     this.#c = components;
     this.#options = options;
+    this.#peers = new PeerCopies(components, this.signal);
     this.#changedAtMs = components.timers.nowMs();
   }
 
@@ -250,41 +250,30 @@ export class ExcessReplicas extends Chore {
       const entry = entries[i];
       if (entry === undefined || !owners.every(({ nodeId }) => this.#c.registry.serves(nodeId))) return;
       owners.forEach((member, k) => {
-        const question = questions.get(member.nodeId) ?? { member, entries: [], read: [] };
-        questions.set(member.nodeId, question);
+        const question = getOrInsert(questions, member.nodeId, () => ({ member, entries: [], read: [] }));
         question.entries.push(entry);
         // One owner of each block reads its copy, each owner in its turn.
         question.read.push(k === i % owners.length);
       });
     });
-    const confirmed = new Map<string, ReadonlySet<BlockId>>();
-    await Promise.all(
-      [...questions].map(async ([nodeId, question]) => {
-        confirmed.set(nodeId, await this.#askOwner(question));
-      }),
+    const answers = [...questions].map(
+      async ([id, question]) => [id, await this.#askOwner(question)] as const,
     );
-    return confirmed;
+    return new Map(await Promise.all(answers));
   }
 
   /** Resolves with the blocks that this owner confirms: none if it does not answer. */
   async #askOwner({ member, entries, read }: Question): Promise<ReadonlySet<BlockId>> {
-    const { pool, logger } = this.#c;
-    try {
-      const value = {
-        blockIds: entries.map(({ id }) => blockIdToWire(id)),
-        uploadedAt: entries.map(({ uploadedAt }) => uploadedAt),
-        read: [...read],
-      };
-      const request = { $case: 'confirm', value } as const;
-      const reply = await pool.call(member.address, request, { signal: this.signal });
-      // Another node may have taken over the address. Its answer does not count.
-      const isOwner = pool.nodeAt(member.address) === member.nodeId;
-      if (reply.$case === 'confirm' && isOwner && reply.value.confirmed.length === entries.length) {
-        return new Set(entries.filter((_, i) => reply.value.confirmed[i]).map(({ id }) => id));
-      }
-    } catch (error) {
-      logger.debug({ err: error, to: member.nodeId }, 'an owner does not confirm its copies');
-    }
-    return new Set();
+    const value = {
+      blockIds: entries.map(({ id }) => fromHex(id)),
+      uploadedAt: entries.map(({ uploadedAt }) => uploadedAt),
+      read,
+    };
+    const reply = await this.#peers.call(member, { $case: 'confirm', value });
+    // Another node may have taken over the address. Its answer does not count.
+    const isOwner = this.#c.pool.nodeAt(member.address) === member.nodeId;
+    if (reply?.$case !== 'confirm' || !isOwner || reply.value.confirmed.length !== entries.length)
+      return new Set();
+    return new Set(entries.filter((_, i) => reply.value.confirmed[i]).map(({ id }) => id));
   }
 }

@@ -19,14 +19,18 @@ type PutOutcome = 'new' | 'existed' | 'replaced';
 
 /** This node's copies. Checks their hashes, and keeps bad copies from being counted. */
 export class LocalBlocks {
-  readonly #store: BlockStore;
+  readonly store: BlockStore;
   readonly #workers: BlockWorkers;
   readonly #buffers: Buffers;
   readonly #logger: Logger;
-  #corruptFound = 0;
-  #replaced = 0;
-  #refusedPuts = 0;
-  #deleted = { blocks: 0, bytes: 0 };
+  /** Copies that did not match their hash, since the start. */
+  corruptFound = 0;
+  /** Bad copies that were replaced because the block was put again. */
+  replaced = 0;
+  /** Puts that lacked space, since the start. History gives way to them. */
+  refusedPuts = 0;
+  /** Copies that `collect` has deleted since the start. */
+  readonly deleted = { blocks: 0, bytes: 0 };
   /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
   readonly #bad = new Set<BlockId>();
   /** The put of each block that is under way. */
@@ -41,17 +45,8 @@ export class LocalBlocks {
   }) {
     this.#workers = components.workers ?? NO_WORKERS;
     this.#buffers = components.buffers ?? NO_POOL;
-    this.#store = components.store;
+    this.store = components.store;
     this.#logger = components.logger;
-  }
-
-  get store(): BlockStore {
-    return this.#store;
-  }
-
-  /** Copies that did not match their hash, since the start. */
-  get corruptFound(): number {
-    return this.#corruptFound;
   }
 
   /** Copies that are known to be bad and not replaced yet. */
@@ -80,7 +75,7 @@ export class LocalBlocks {
    */
   has(ids: readonly BlockId[], uploadedAt = 0): Promise<boolean[]> {
     return this.drops.use(ids, async () => {
-      const present = await (uploadedAt === 0 ? this.#store.has(ids) : this.#store.touch(ids, uploadedAt));
+      const present = await (uploadedAt === 0 ? this.store.has(ids) : this.store.touch(ids, uploadedAt));
       return present.map((there, i) => there && !this.#bad.has(ids[i]!));
     });
   }
@@ -105,7 +100,7 @@ export class LocalBlocks {
   /** Resolves with false if there is no copy, or no space for the new index. */
   async #raiseIndex({ id, uploadedAt }: Omit<BlockEntry, 'length'>): Promise<boolean> {
     try {
-      return (await this.#store.touch([id], uploadedAt))[0] === true;
+      return (await this.store.touch([id], uploadedAt))[0] === true;
     } catch (error) {
       if (error instanceof BlockStoreError && error.code === 'no-space') return false;
       throw error;
@@ -118,20 +113,10 @@ export class LocalBlocks {
    */
   drop({ id, uploadedAt }: BlockEntry): Promise<boolean> {
     return this.drops.finish(id, async () => {
-      const outcome = await this.#store.delete(id, uploadedAt + 1);
+      const outcome = await this.store.delete(id, uploadedAt + 1);
       if (outcome !== 'kept') this.#bad.delete(id);
       return outcome === 'deleted';
     });
-  }
-
-  /** Puts that lacked space, since the start. History gives way to them. */
-  get refusedPuts(): number {
-    return this.#refusedPuts;
-  }
-
-  /** Bad copies that were replaced because the block was put again. */
-  get replaced(): number {
-    return this.#replaced;
   }
 
   /**
@@ -141,10 +126,10 @@ export class LocalBlocks {
   async put(block: HashedBlock | StoredBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
     try {
       const outcome = await this.#putInTurn(block, uploadedAt);
-      if (outcome === 'replaced') this.#replaced++;
+      if (outcome === 'replaced') this.replaced++;
       return { existed: outcome === 'existed' };
     } catch (error) {
-      if (error instanceof BlockStoreError && error.code === 'no-space') this.#refusedPuts++;
+      if (error instanceof BlockStoreError && error.code === 'no-space') this.refusedPuts++;
       throw error;
     }
   }
@@ -167,11 +152,11 @@ export class LocalBlocks {
 
   async #put(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {
     const { id } = block;
-    const { existed } = await this.#store.put(block, uploadedAt);
+    const { existed } = await this.store.put(block, uploadedAt);
     if (existed) {
       if ((await this.verify(id)) === 'good') return 'existed';
       // The copy is not deleted first. It may be the only one, and unreadable only for a moment.
-      await this.#store.put(block, uploadedAt, true);
+      await this.store.put(block, uploadedAt, true);
     }
     this.#bad.delete(id);
     return existed ? 'replaced' : 'new';
@@ -182,26 +167,21 @@ export class LocalBlocks {
    * upload index or more stay.
    */
   async collect(ids: readonly BlockId[], before: number): Promise<DeleteReply> {
-    const entries = await this.#store.stat(ids);
-    const outcomes = await Promise.all(ids.map((id) => this.#store.delete(id, before)));
+    const entries = await this.store.stat(ids);
+    const outcomes = await Promise.all(ids.map((id) => this.store.delete(id, before)));
     ids.forEach((id, i) => {
       if (outcomes[i] !== 'kept') this.#bad.delete(id);
     });
     const bytes = entries.reduce((sum, e, i) => sum + (outcomes[i] === 'deleted' ? (e?.length ?? 0) : 0), 0);
     const count = (what: DeleteOutcome): number => outcomes.filter((outcome) => outcome === what).length;
-    this.#deleted.blocks += count('deleted');
-    this.#deleted.bytes += bytes;
+    this.deleted.blocks += count('deleted');
+    this.deleted.bytes += bytes;
     return { deleted: count('deleted'), deletedBytes: bytes, kept: count('kept') };
   }
 
   /** Deletes a copy that a form replaces, unless its upload index is `before` or more. */
   async dropCold(id: BlockId, before: number): Promise<void> {
-    if ((await this.#store.delete(id, before)) !== 'kept') this.#bad.delete(id);
-  }
-
-  /** Copies that `collect` has deleted since the start. */
-  get deleted(): { readonly blocks: number; readonly bytes: number } {
-    return this.#deleted;
+    if ((await this.store.delete(id, before)) !== 'kept') this.#bad.delete(id);
   }
 
   /** Reads and hashes the copy. */
@@ -216,7 +196,7 @@ export class LocalBlocks {
   /** The copy, if it matches its hash. */
   async getVerified(id: BlockId): Promise<HashedBlock | 'missing' | 'corrupt'> {
     try {
-      const stored = await this.#store.get(id);
+      const stored = await this.store.get(id);
       const block = stored && (await decodeBlock(this.#workers, stored));
       if (stored === undefined || block?.id === id) {
         this.#bad.delete(id);
@@ -230,7 +210,7 @@ export class LocalBlocks {
   }
 
   #noteCorrupt(id: BlockId): void {
-    this.#corruptFound++;
+    this.corruptFound++;
     if (this.#bad.size < BAD_COPIES_MAX) this.#bad.add(id);
     this.#logger.error({ block: id }, 'stored block is corrupt');
   }

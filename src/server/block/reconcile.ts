@@ -1,3 +1,4 @@
+import { fromHex } from '../../base/bytes.ts';
 import {
   RECONCILE_BLOCKS_PER_SECOND,
   RECONCILE_PAGE_BLOCKS,
@@ -9,7 +10,6 @@ import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { pagesOf } from './walk.ts';
-import { blockIdToWire } from './wire.ts';
 
 export interface ReconcileComponents {
   readonly store: BlockStore;
@@ -58,7 +58,7 @@ export class Reconcile extends Chore {
     let unreferenced = 0;
     for await (const page of pagesOf(store, RECONCILE_PAGE_BLOCKS)) {
       unreferenced += await report(
-        page.map(({ id, length, uploadedAt }) => ({ blockId: blockIdToWire(id), length, uploadedAt })),
+        page.map(({ id, length, uploadedAt }) => ({ blockId: fromHex(id), length, uploadedAt })),
       );
       const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
       await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.signal);

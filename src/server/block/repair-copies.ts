@@ -1,32 +1,26 @@
 import { Semaphore } from '../../base/async.ts';
+import { fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { decodeBlock } from '../../content/block-coding.ts';
-import { putRequest, receivedContent, storedContent } from '../../content/compressed-block.ts';
-import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { putRequest, storedContent } from '../../content/compressed-block.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
-import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
-import type { BlockWorkers } from '../../ports/block-workers.ts';
+import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { Logger } from '../../ports/logger.ts';
 import { BAD_COPIES_MAX, REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
+import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
 import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
-import { blockIdToWire } from './wire.ts';
 
-export interface RepairComponents {
+export interface RepairComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
-  readonly pool: BlockNodePool;
-  readonly workers: BlockWorkers;
   readonly local: LocalBlocks;
   readonly rateLimiter: RepairRate;
   /** Those of the blocks that a tier has, and that need no copies. Never rejects. */
   readonly replaced?: ((ids: readonly BlockId[]) => Promise<ReadonlySet<BlockId>>) | undefined;
   readonly timers: Timers;
-  readonly logger: Logger;
 }
 
 export interface RepairOptions {
@@ -36,16 +30,8 @@ export interface RepairOptions {
   readonly delayMs: number;
 }
 
-/** For each block, whether a node has it. Undefined if the node does not answer. */
-export type Presence = ReadonlyMap<BlockId, boolean> | undefined;
-
-interface FetchedCopy {
-  readonly block: HashedBlock;
-  readonly uploadedAt: number;
-}
-
 /** Sends and fetches single copies of blocks. `Repair` decides which ones, and when. */
-export class RepairCopies {
+export class RepairCopies extends PeerCopies {
   readonly #components: RepairComponents;
   readonly #options: RepairOptions;
   readonly #signal: AbortSignal;
@@ -58,6 +44,7 @@ export class RepairCopies {
   sent = { blocks: 0, bytes: 0 };
 
   constructor(components: RepairComponents, options: RepairOptions, signal: AbortSignal) {
+    super(components, signal);
     this.#components = components;
     this.#options = options;
     this.#signal = signal;
@@ -88,20 +75,6 @@ export class RepairCopies {
     return Promise.all(this.#healing.values());
   }
 
-  /** Asks a node which of the blocks it has. Never rejects. */
-  async ask(member: Member, ids: readonly BlockId[]): Promise<Presence> {
-    const { pool, logger } = this.#components;
-    try {
-      const has = { $case: 'has', value: { blockIds: ids.map(blockIdToWire) } } as const;
-      const reply = await pool.call(member.address, has, { signal: this.#signal });
-      if (reply.$case !== 'has' || reply.value.present.length !== ids.length) return undefined;
-      return new Map(ids.map((id, i) => [id, reply.value.present[i]!]));
-    } catch (error) {
-      logger.debug({ err: error, to: member.nodeId }, 'an owner did not answer repair');
-      return undefined;
-    }
-  }
-
   /** Resolves with whether the owner lacks nothing now. Never rejects. */
   async copyTo(member: Member, id: BlockId, length: number): Promise<boolean> {
     try {
@@ -122,7 +95,7 @@ export class RepairCopies {
     }
     await rateLimiter.take(length, signal);
     // Another node may have sent the block while this copy waited for its turn.
-    if ((await this.ask(member, [id]))?.get(id) === true) return true;
+    if ((await this.presence(member, [id]))?.get(id) === true) return true;
     // The new copy gets the upload index of this one.
     const [entry] = await local.store.stat([id]);
     const block = await local.getVerified(id);
@@ -132,7 +105,7 @@ export class RepairCopies {
       void this.heal(id);
       return false;
     }
-    const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
+    const rest = { blockId: fromHex(id), replicate: false, uploadedAt: entry?.uploadedAt };
     const put = putRequest(storedContent(block), rest);
     const reply = await pool.call(member.address, put, { lane: 'data', signal });
     if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
@@ -161,7 +134,8 @@ export class RepairCopies {
     const state = await local.verify(id);
     if (state === 'good') return true;
     const { owners } = await ring.lookup(toPosition(id), this.#options.replicas + 1);
-    const copy = (await this.#fetch(id, owners)) ?? (await this.#fetch(id, this.#otherNodes(owners)));
+    const others = owners.filter(({ nodeId }) => nodeId !== this.#options.nodeId);
+    const copy = (await this.firstCopy(id, others)) ?? (await this.firstCopy(id, this.#otherNodes(owners)));
     if (this.#signal.aborted) return false;
     if (copy === undefined) {
       // The bad copy stays. Its disk may become readable again, and no node has a better one.
@@ -181,26 +155,7 @@ export class RepairCopies {
    */
   #otherNodes(asked: readonly Member[]): Member[] {
     const others = new Map(this.#components.ring.core.knownMembers().map((m) => [m.nodeId, m]));
-    for (const { nodeId } of asked) others.delete(nodeId);
+    for (const { nodeId } of [...asked, this.#options]) others.delete(nodeId);
     return [...others.values()];
-  }
-
-  /** The first good copy from one of these nodes. */
-  async #fetch(id: BlockId, nodes: readonly Member[]): Promise<FetchedCopy | undefined> {
-    const { pool, logger } = this.#components;
-    for (const member of nodes) {
-      if (member.nodeId === this.#options.nodeId) continue;
-      try {
-        const value = { blockId: blockIdToWire(id), withUploadedAt: true, compressed: true };
-        const get = { $case: 'get', value } as const;
-        const reply = await pool.call(member.address, get, { lane: 'data', signal: this.#signal });
-        if (reply.$case !== 'get') continue;
-        const block = await decodeBlock(this.#components.workers, receivedContent(reply.value));
-        if (block?.id === id) return { block, uploadedAt: reply.value.uploadedAt ?? 0 };
-      } catch (error) {
-        logger.debug({ err: error, block: id, from: member.nodeId }, 'a copy could not be fetched');
-      }
-    }
-    return undefined;
   }
 }

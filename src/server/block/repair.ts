@@ -1,3 +1,5 @@
+import { totalLength } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Member } from '../../core/chord/types.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
@@ -16,7 +18,8 @@ import {
   REPAIR_RETRY_MS,
 } from './limits.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
-import { type Presence, type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
+import type { Presence } from './peer-copies.ts';
+import { type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
 import { pagesOf, pauseAfterWalkMs } from './walk.ts';
 import { isRefusal } from './wire.ts';
 
@@ -247,7 +250,7 @@ export class Repair extends Chore {
       await Promise.all(absent.filter((id) => reported.has(id)).map((id) => this.heal(id)));
       for (const id of absent) this.#failed.delete(id);
       await this.#repairPage(held.filter((entry) => entry !== undefined));
-      await this.#pause();
+      await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
     }
     this.#planRetry(timers.nowMs() - startMs);
   }
@@ -283,9 +286,8 @@ export class Repair extends Chore {
       if (this.#copies.sent.blocks > sentBefore) copyingMs += timers.nowMs() - pageStartMs;
       deferredBlocks += deferred;
       failedBlocks += failed;
-      const bytes = page.reduce((sum, { length }) => sum + length, 0);
-      this.#progress.page({ blocks: page.length, bytes }, left);
-      await this.#pause();
+      this.#progress.page({ blocks: page.length, bytes: totalLength(page) }, left);
+      await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
       // A further loss has planned the next walk.
       if (this.#urgent) return this.#progress.abandon();
     }
@@ -313,10 +315,6 @@ export class Repair extends Chore {
     this.#walkDueMs = Math.min(this.#walkDueMs, timers.nowMs() + delayMs);
   }
 
-  async #pause(): Promise<void> {
-    await this.#components.timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
-  }
-
   /**
    * `copies` are in the order of their identifiers. `lastCopiesOnly`: blocks that two owners have
    * are left for later.
@@ -329,16 +327,14 @@ export class Repair extends Chore {
     const asked = new Map<string, { readonly member: Member; readonly ids: BlockId[] }>();
     for (const { id, owners } of blocks) {
       for (const member of owners) {
-        if (member.nodeId === nodeId) continue;
-        const entry = asked.get(member.nodeId) ?? { member, ids: [] };
-        asked.set(member.nodeId, entry);
-        entry.ids.push(id);
+        if (member.nodeId !== nodeId)
+          getOrInsert(asked, member.nodeId, () => ({ member, ids: [] })).ids.push(id);
       }
     }
     const presence = new Map<string, Presence>();
     await Promise.all(
       [...asked].map(async ([other, entry]) =>
-        presence.set(other, await this.#copies.ask(entry.member, entry.ids)),
+        presence.set(other, await this.#copies.presence(entry.member, entry.ids)),
       ),
     );
     // Otherwise the owners of a cold block would restore each other's copies.
@@ -363,7 +359,7 @@ export class Repair extends Chore {
     return {
       failed: outcomes.filter(({ failed }) => failed).length,
       deferred: outcomes.filter(({ deferred }) => deferred).length,
-      left: { blocks: left.length, bytes: left.reduce((sum, { length }) => sum + length, 0) },
+      left: { blocks: left.length, bytes: totalLength(left) },
     };
   }
 

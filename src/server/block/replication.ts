@@ -1,4 +1,5 @@
 import { settlesWithin, type Wait } from '../../base/async.ts';
+import { fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { putRequest } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
@@ -18,7 +19,7 @@ import type { LocalBlocks } from './local-blocks.ts';
 import { PutBudget } from './put-budget.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RingDriver } from './ring-driver.ts';
-import { BlockRequestError, blockIdToWire, wrongContent } from './wire.ts';
+import { BlockRequestError, wrongContent } from './wire.ts';
 
 export interface ReplicationComponents {
   readonly ring: RingDriver;
@@ -239,7 +240,7 @@ export class Replication {
     const { uploadedAt, progress, check } = upload;
     const { id } = upload.block;
     const { pool, logger } = this.#components;
-    const blockId = blockIdToWire(id);
+    const blockId = fromHex(id);
     try {
       if (mayExist) {
         const reply = await pool.call(owner.address, {

@@ -1,11 +1,18 @@
 import { fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import { RING_EXCHANGES_PER_CALL_MAX } from '../../base/limits.ts';
+import { LruMap } from '../../base/lru-map.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { ChordNode } from '../../core/chord/chord-node.ts';
 import type { Position } from '../../core/chord/identifiers.ts';
-import type { Placement } from '../../core/chord/placement.ts';
-import type { ChordMessage, ChordReply, ChordRequest, Member, OwnersAnswer } from '../../core/chord/types.ts';
+import type {
+  ChordConfig,
+  ChordMessage,
+  ChordReply,
+  ChordRequest,
+  Member,
+  OwnersAnswer,
+} from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -35,11 +42,7 @@ export interface RingDriverComponents {
   readonly logger: Logger;
 }
 
-export interface RingDriverOptions {
-  readonly nodeId: string;
-  readonly address: string;
-  readonly positions: readonly Position[];
-  readonly replicas: number;
+export interface RingDriverOptions extends ChordConfig {
   /** Addresses where other nodes may be. Called often, because they can change. */
   readonly seeds: () => readonly string[];
   /** Seeds that this node waits for, but does not contact. */
@@ -68,7 +71,7 @@ export class RingDriver {
   /** The versions of the earlier cores, and one for each replacement. */
   #formerVersions = 0;
   /** Addresses at which members of the ring were seen, the least recently seen first. */
-  readonly #contacts = new Map<string, true>();
+  readonly #contacts = new LruMap<string, true>(RING_CONTACTS_MAX);
   /** Nodes in the ring when it changed last. */
   #present: ReadonlySet<string> = new Set();
   /** Nodes that have dropped out of the ring, and when. */
@@ -88,12 +91,7 @@ export class RingDriver {
   constructor(components: RingDriverComponents, options: RingDriverOptions) {
     this.#components = components;
     this.#options = options;
-    this.#core = this.#newCore();
-  }
-
-  #newCore(): ChordNode {
-    const { nodeId, address, positions, replicas } = this.#options;
-    return new ChordNode({ nodeId, address, positions, replicas });
+    this.#core = new ChordNode(this.#options);
   }
 
   /** True once this node has found its ring, or has waited long enough to begin one. */
@@ -125,7 +123,7 @@ export class RingDriver {
     this.#isOutside = true;
     const { placement } = this.#core;
     this.#formerVersions = this.version + 1;
-    this.#core = this.#newCore();
+    this.#core = new ChordNode(this.#options);
     this.#core.place(placement);
   }
 
@@ -166,15 +164,6 @@ export class RingDriver {
     void this.#flush();
   }
 
-  nodeUp(nodeId: string): void {
-    this.#core.nodeHeard(nodeId);
-  }
-
-  /** Sets which nodes take blocks, and their failure domains. */
-  place(placement: Placement): void {
-    this.#core.place(placement);
-  }
-
   /** Answers messages of the ring. Undefined for one whose virtual node is not here. */
   handle(requests: readonly ChordRequest[]): (ChordReply | undefined)[] {
     const replies = requests.map((request) => {
@@ -184,11 +173,6 @@ export class RingDriver {
     });
     void this.#flush();
     return replies;
-  }
-
-  /** The owners of a key, or the next node to ask, as far as this node knows. */
-  owners(key: Position, count: number): OwnersAnswer {
-    return this.#core.owners(key, count);
   }
 
   /**
@@ -332,20 +316,13 @@ export class RingDriver {
 
   #remember(): void {
     const members = this.#core.knownMembers();
-    for (const { address } of members) {
-      this.#contacts.delete(address);
-      this.#contacts.set(address, true);
-    }
+    for (const { address } of members) this.#contacts.set(address, true);
     const present = new Set(members.map((m) => m.nodeId));
     const now = this.#components.timers.nowMs();
     for (const nodeId of this.#present) if (!present.has(nodeId)) this.#lost.set(nodeId, now);
     for (const nodeId of present) this.#lost.delete(nodeId);
     this.#expireLost();
     this.#present = present;
-    for (const address of this.#contacts.keys()) {
-      if (this.#contacts.size <= RING_CONTACTS_MAX) break;
-      this.#contacts.delete(address);
-    }
   }
 
   #checkJoined(): void {

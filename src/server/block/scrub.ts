@@ -1,4 +1,5 @@
 import type { BlockId } from '../../base/ids.ts';
+import { BLOCK_ID_BYTES, KIB } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import type { ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
@@ -32,6 +33,10 @@ export interface ScrubOptions {
   readonly bytesPerSecond: number;
 }
 
+/** The pause after a read. It counts 64 KiB more, because a small read costs a seek too. */
+export const scrubPauseMs = (bytes: number, { bytesPerSecond }: ScrubOptions): number =>
+  ((bytes + 64 * KIB) * 1000) / bytesPerSecond;
+
 interface Pass {
   blocks: number;
   bytes: number;
@@ -40,7 +45,6 @@ interface Pass {
   position: number;
 }
 
-const ID_BYTES = 32;
 const NO_PASS: Readonly<Pass> = { blocks: 0, bytes: 0, bad: 0, position: 0 };
 
 /**
@@ -162,7 +166,7 @@ export class Scrub extends Chore {
     const pass: Pass = { ...NO_PASS };
     this.#pass = pass;
     const startMs = timers.nowMs();
-    const start = blockIdFromWire(random.bytes(ID_BYTES));
+    const start = blockIdFromWire(random.bytes(BLOCK_ID_BYTES));
     for (const half of [{ after: start }, { until: start }]) {
       for await (const page of pagesOf(local.store, SCRUB_PAGE_BLOCKS, half)) {
         for (const entry of page) await this.#check(entry, pass, start);
@@ -185,8 +189,7 @@ export class Scrub extends Chore {
     pass.blocks++;
     pass.bytes += length;
     pass.position = (fractionOf(id) - fractionOf(start) + 1) % 1;
-    // 64 KiB on top of each block, because a small one costs a seek too.
-    await timers.sleep(((length + 64 * 1024) * 1000) / this.#options.bytesPerSecond, this.signal);
+    await timers.sleep(scrubPauseMs(length, this.#options), this.signal);
     await this.#inspectIfDue();
   }
 

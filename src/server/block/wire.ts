@@ -1,6 +1,8 @@
+import { defined } from '../../base/assert.ts';
 import { QueueFullError } from '../../base/async.ts';
 import { fromHex, toHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { BLOCK_ID_BYTES } from '../../base/limits.ts';
 import type { Position } from '../../core/chord/identifiers.ts';
 import type { ChordBody, ChordReply, ChordRequest, Member } from '../../core/chord/types.ts';
 import {
@@ -13,8 +15,6 @@ import type { ReplyBody } from '../../ports/block-messages.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import { ObjectStoreError } from '../../ports/object-store.ts';
 import { GivenUpError } from '../../ports/rpc.ts';
-
-const ID_BYTES = 32;
 
 /** An expected failure. The caller gets it as a reply with this code. */
 export class BlockRequestError extends Error {
@@ -63,24 +63,14 @@ export function expectedErrorReply(error: unknown): ReplyBody | undefined {
 }
 
 /** Throws BlockRequestError INVALID. */
-export function blockIdFromWire(bytes: Uint8Array): BlockId {
-  if (bytes.length !== ID_BYTES) {
-    throw new BlockRequestError(BlockErrorCode.INVALID, 'block id is not 32 bytes');
-  }
-  return toHex(bytes) as BlockId;
+function hexFromWire(bytes: Uint8Array, what: string): string {
+  if (bytes.length === BLOCK_ID_BYTES) return toHex(bytes);
+  throw new BlockRequestError(BlockErrorCode.INVALID, `${what} is not 32 bytes`);
 }
 
-export function blockIdToWire(id: BlockId): Uint8Array {
-  return fromHex(id);
-}
+export const blockIdFromWire = (bytes: Uint8Array): BlockId => hexFromWire(bytes, 'block id') as BlockId;
 
-/** Throws BlockRequestError INVALID. */
-export function positionFromWire(bytes: Uint8Array): Position {
-  if (bytes.length !== ID_BYTES) {
-    throw new BlockRequestError(BlockErrorCode.INVALID, 'position is not 32 bytes');
-  }
-  return toHex(bytes) as Position;
-}
+export const positionFromWire = (bytes: Uint8Array): Position => hexFromWire(bytes, 'position') as Position;
 
 export function memberToWire(member: Member): RingMember {
   return { position: fromHex(member.position), nodeId: member.nodeId, address: member.address };
@@ -110,15 +100,11 @@ function chordBodyToWire(body: ChordBody): NonNullable<RingExchange['body']> {
   }
 }
 
-/** Throws BlockRequestError INVALID. */
 export function chordRequestFromWire(exchange: RingExchange): ChordRequest {
-  if (exchange.sender === undefined || exchange.body === undefined) {
-    throw new BlockRequestError(BlockErrorCode.INVALID, 'ring exchange without sender or body');
-  }
   return {
     target: exchange.target.length === 0 ? undefined : positionFromWire(exchange.target),
-    sender: memberFromWire(exchange.sender),
-    body: chordBodyFromWire(exchange.body),
+    sender: memberFromWire(defined(exchange.sender, 'a checked request')),
+    body: chordBodyFromWire(defined(exchange.body, 'a checked request')),
   };
 }
 

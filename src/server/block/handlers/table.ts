@@ -2,18 +2,14 @@ import type { ReplyBody, RequestBody } from '../../../ports/block-messages.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { confirm } from './confirm.ts';
-import { deleteBlocks } from './delete.ts';
-import { findOwners } from './find-owners.ts';
+import { deleteBlocks, has, list, verify } from './copies.ts';
 import { get } from './get.ts';
-import { has } from './has.ts';
 import { hello } from './hello.ts';
 import { info } from './info.ts';
-import { list } from './list.ts';
 import { locate } from './locate.ts';
 import { put } from './put.ts';
-import { ring } from './ring.ts';
+import { findOwners, ring } from './ring.ts';
 import { fragments, tier } from './tiers.ts';
-import { verify } from './verify.ts';
 
 /** Expected errors are those of `expectedErrorReply`. A slow handler calls `progress` often. */
 type Handler<Request> = (

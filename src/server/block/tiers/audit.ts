@@ -1,10 +1,8 @@
-import { toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { formName } from '../../../core/tiers/names.ts';
 import { type Bucket, type Form, FormState, TierMode } from '../../../gen/ringfs/v1/tiers.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { LOST_FORMS_MAX } from './limits.ts';
-import type { TierParts } from './parts.ts';
 import { type Round, TierChore } from './tier-chore.ts';
 
 /**
@@ -14,22 +12,12 @@ import { type Round, TierChore } from './tier-chore.ts';
  */
 export class Audit extends TierChore {
   readonly name = 'the audit of a bucket';
-  readonly #intervalMs: number;
-
-  constructor(parts: TierParts, intervalMs: number) {
-    super(parts);
-    this.#intervalMs = intervalMs;
-  }
 
   occasion(): string | undefined {
     const { epoch, row } = this.parts.view;
     return row.tiers.length === 0
       ? undefined
       : JSON.stringify([epoch, row.tiers.map(({ bucket }) => bucket)]);
-  }
-
-  intervalMs(): number {
-    return this.#intervalMs;
   }
 
   async run(round: Round): Promise<void> {
@@ -49,9 +37,8 @@ export class Audit extends TierChore {
     let listed: string | undefined = '';
     for await (const page of rows.list(share, false)) {
       const unlisted: [BlockId, Form][] = [];
-      for (const { blockId, form } of page) {
-        if (form?.tier !== tier) continue;
-        const id = toHex(blockId) as BlockId;
+      for (const { id, form } of page) {
+        if (form.tier !== tier) continue;
         const name = formName(id, form);
         while (listed !== undefined && listed < name) {
           listed = (await names.next()).value as string | undefined;

@@ -24,18 +24,18 @@ export interface BucketFormsComponents extends BucketMarkerComponents {
  */
 export class BucketForms implements FormStore {
   readonly #c: BucketFormsComponents;
-  readonly #marker: BucketMarker;
+  readonly marker: BucketMarker;
   #marked: Promise<unknown> | undefined;
   /** Why the last request has failed. Undefined: it has not. */
   problem: string | undefined;
 
   constructor(components: BucketFormsComponents) {
     this.#c = components;
-    this.#marker = new BucketMarker(components);
+    this.marker = new BucketMarker(components);
   }
 
   async write(id: BlockId, form: Form, bytes: Uint8Array): Promise<Form> {
-    if (!(await this.isOwned())) throw new ObjectStoreError(this.refusal);
+    if (!(await this.isOwned())) throw new ObjectStoreError(this.marker.refusal);
     await this.#use((store) => store.put(formName(id, form), bytes));
     return form;
   }
@@ -47,7 +47,7 @@ export class BucketForms implements FormStore {
   get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
     return this.#use(async (store) => {
       const bytes = await store.get(name, range);
-      if (bytes === undefined) await this.#marker.read();
+      if (bytes === undefined) await this.marker.read();
       return bytes;
     });
   }
@@ -72,7 +72,7 @@ export class BucketForms implements FormStore {
   /** Resolves with false if the objects stay, because another cluster is the owner. */
   deleteNames(names: readonly string[]): Promise<boolean> {
     return this.#use(async (store) => {
-      if (!(await this.#marker.isOwner())) return false;
+      if (!(await this.marker.isOwner())) return false;
       await store.delete(names);
       return true;
     });
@@ -80,23 +80,13 @@ export class BucketForms implements FormStore {
 
   /** Whether this cluster may change the bucket. It asks the store only if it has not yet. */
   async isOwned(): Promise<boolean> {
-    const { standing } = this.#marker;
-    return standing === undefined ? await this.#use(() => this.#marker.isOwner()) : standing === 'owner';
-  }
-
-  /** See BucketMarker.refusal. */
-  get refusal(): string | undefined {
-    return this.#marker.refusal;
+    const { standing } = this.marker;
+    return standing === undefined ? await this.#use(() => this.marker.isOwner()) : standing === 'owner';
   }
 
   /** Looks who the owner is. One node of the owner also renews the claim. */
   async claim(): Promise<void> {
-    await this.#use<unknown>(() => (this.#c.view.isFirst ? this.#marker.renew() : this.#marker.isOwner()));
-  }
-
-  /** See BucketMarker.takeOver. */
-  takeOver(dryRun: boolean): Promise<string | undefined> {
-    return this.#marker.takeOver(dryRun);
+    await this.#use<unknown>(() => (this.#c.view.isFirst ? this.marker.renew() : this.marker.isOwner()));
   }
 
   /** The names of the forms, from the block whose id begins with `from`. */
@@ -113,7 +103,7 @@ export class BucketForms implements FormStore {
 
   /** Asks the store, so that `problem` is up to date. Never rejects. */
   async ping(): Promise<void> {
-    await this.#use(() => this.#marker.read()).catch(() => undefined);
+    await this.#use(() => this.marker.read()).catch(() => undefined);
   }
 
   /**
@@ -122,15 +112,15 @@ export class BucketForms implements FormStore {
    */
   async probe(random: Random, mayBeNew: boolean): Promise<string[]> {
     const { store } = this.#c;
-    if (mayBeNew && !(await this.#marker.exists())) {
+    if (mayBeNew && !(await this.marker.exists())) {
       for await (const name of store.list('')) {
         if (!name.startsWith(PROBES)) {
           throw this.#error(`it has other objects, such as ${name}; name an empty prefix`);
         }
       }
-      await this.#marker.create();
+      await this.marker.create();
     }
-    if (!(await this.#marker.isOwner())) return [this.refusal ?? 'this cluster only reads the bucket'];
+    if (!(await this.marker.isOwner())) return [this.marker.refusal ?? 'this cluster only reads the bucket'];
     const [name, bytes] = [`${PROBES}${toHex(random.bytes(8))}`, random.bytes(64)];
     await store.put(name, bytes);
     const part = await store.get(name, { offset: 8, length: 8 });
@@ -149,7 +139,7 @@ export class BucketForms implements FormStore {
   async #use<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
     const { store, signal } = this.#c;
     try {
-      this.#marked ??= this.#marker.read();
+      this.#marked ??= this.marker.read();
       const result = await raceAbort(
         this.#marked.then(() => request(store)),
         signal,

@@ -19,7 +19,7 @@ export class Claims extends TierChore {
   }
 
   /** A change of a bucket is claimed soon. An image that lacks the change is then no owner. */
-  intervalMs(): number {
+  override intervalMs(): number {
     const isSettled = this.parts.forms.refusal === undefined && this.#use() === this.#claimedUse;
     return isSettled ? CLAIM_INTERVAL_MS : RETRY_INTERVAL_MS;
   }

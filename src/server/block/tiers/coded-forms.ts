@@ -1,6 +1,7 @@
 import { defined } from '../../../base/assert.ts';
 import { settlesWithin } from '../../../base/async.ts';
 import { concatBytes, fromHex } from '../../../base/bytes.ts';
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { fragmentsOf, joinPieces, parseFragment } from '../../../content/erasure/fragments.ts';
 import { derivePieces } from '../../../content/erasure/reed-solomon.ts';
@@ -212,8 +213,7 @@ export class CodedForms implements FormStore {
     const byNode = new Map<string, string[]>();
     for (const [id, form] of forms) {
       for (const [at, { node }] of form.fragments.entries()) {
-        if (!byNode.has(node)) byNode.set(node, []);
-        byNode.get(node)!.push(fragmentName(id, form, at));
+        getOrInsert(byNode, node, () => []).push(fragmentName(id, form, at));
       }
     }
     await Promise.all(

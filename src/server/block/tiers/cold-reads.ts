@@ -1,5 +1,6 @@
 import { Semaphore } from '../../../base/async.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_LEAVES_MAX } from '../../../base/limits.ts';
 import { LruMap } from '../../../base/lru-map.ts';
@@ -159,13 +160,9 @@ export class ColdReads {
   }
 
   #shared<T>(key: string, read: () => Promise<T>): Promise<T> {
-    if (!this.#flights.has(key)) {
-      this.#flights.set(
-        key,
-        read().finally(() => this.#flights.delete(key)),
-      );
-    }
-    return this.#flights.get(key) as Promise<T>;
+    return getOrInsert(this.#flights, key, () =>
+      read().finally(() => this.#flights.delete(key)),
+    ) as Promise<T>;
   }
 }
 

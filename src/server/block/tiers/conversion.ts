@@ -5,10 +5,15 @@ import { FormState, type Tier } from '../../../gen/ringfs/v1/tiers.ts';
 import type { BlockEntry } from '../../../ports/block-store.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { REPAIR_PAGE_PAUSE_MS } from '../limits.ts';
+import { pagesOf } from '../walk.ts';
 import type { FormRow } from './form-rows.ts';
 import { CONVERT_INTERVAL_MS_MAX, CONVERT_PAUSE_MS_PER_COPY, ROUND_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';
 import { type Round, TierChore } from './tier-chore.ts';
+
+/** Whether a block of this length belongs into the tier. */
+export const belongsInto = ({ options }: TierParts, tier: Tier, length: number): boolean =>
+  tier.writeThrough || length >= (options.coldBytesMin ?? COLD_BLOCK_BYTES_MIN);
 
 /**
  * Walks over the copies of this node. Gives old blocks a form, and deletes the copies that one
@@ -16,26 +21,15 @@ import { type Round, TierChore } from './tier-chore.ts';
  */
 export class Conversion extends TierChore {
   readonly name = 'conversion';
-  readonly #bytesMin: number;
   /** Copies that the last walk has found too young or too small. */
   #passedOver = 0;
-
-  constructor(parts: TierParts, bytesMin = COLD_BLOCK_BYTES_MIN) {
-    super(parts);
-    this.#bytesMin = bytesMin;
-  }
-
-  /** Whether a block of this length belongs into the tier. */
-  takes(tier: Tier, length: number): boolean {
-    return tier.writeThrough || length >= this.#bytesMin;
-  }
 
   occasion(): string | undefined {
     const tier = this.parts.view.active;
     return tier && `${tier.id} ${tier.afterSeconds}`;
   }
 
-  intervalMs(): number {
+  override intervalMs(): number {
     const ageMs = (this.parts.view.active?.afterSeconds ?? 0) * 1000;
     const byAge = Math.min(ageMs / TIER_TIMES_PER_AGE, CONVERT_INTERVAL_MS_MAX);
     return Math.max(ROUND_INTERVAL_MS, byAge, this.#passedOver * CONVERT_PAUSE_MS_PER_COPY);
@@ -44,19 +38,17 @@ export class Conversion extends TierChore {
   async run(round: Round): Promise<void> {
     const { view, forms, local, rows, timers, signal } = this.parts;
     this.#passedOver = 0;
-    for (let after: BlockId | undefined; ; ) {
-      const page = await local.store.list(after, undefined, FORM_QUESTIONS_MAX);
+    for await (const page of pagesOf(local.store, FORM_QUESTIONS_MAX)) {
       const { epoch } = view;
       const tier = await forms.writableTier();
       if (tier === undefined) return;
       const due = page.filter(
-        ({ uploadedAt, length }) => uploadedAt < view.dueBelow && this.takes(tier, length),
+        ({ uploadedAt, length }) => uploadedAt < view.dueBelow && belongsInto(this.parts, tier, length),
       );
       this.#passedOver += page.length - due.length;
       const found = await Promise.all(due.map(async (copy) => ({ copy, row: await rows.read(copy.id) })));
       await round.each(found, ({ copy, row }) => this.#settle(tier, copy, { ...row, epoch }));
       if (page.length < FORM_QUESTIONS_MAX) return;
-      after = page.at(-1)!.id;
       await timers.sleep(REPAIR_PAGE_PAUSE_MS, signal);
     }
   }

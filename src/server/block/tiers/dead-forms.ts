@@ -1,5 +1,3 @@
-import { toHex } from '../../../base/bytes.ts';
-import type { BlockId } from '../../../base/ids.ts';
 import { ROUND_INTERVAL_MS } from './limits.ts';
 import { type Round, TierChore } from './tier-chore.ts';
 
@@ -11,20 +9,17 @@ export class DeadForms extends TierChore {
     return this.parts.view.row.tiers.some(({ use }) => use?.deadForms !== 0) ? '' : undefined;
   }
 
-  intervalMs(): number {
+  override intervalMs(): number {
     return ROUND_INTERVAL_MS;
   }
 
   async run(round: Round): Promise<void> {
     const { view, rows, forms, counts } = this.parts;
-    if (view.share === undefined) return;
     for await (const page of rows.list(view.share, true)) {
-      const tiers = [...new Set(page.map(({ form }) => form!.tier))];
+      const tiers = [...new Set(page.map(({ form }) => form.tier))];
       await round.each(tiers, async (tier) => {
-        const dead = page.filter(({ form }) => form!.tier === tier);
-        await forms
-          .storeOf(dead[0]!.form!)
-          ?.delete(dead.map(({ blockId, form }) => [toHex(blockId) as BlockId, form!]));
+        const dead = page.filter(({ form }) => form.tier === tier);
+        await forms.storeOf(dead[0]!.form)?.delete(dead.map(({ id, form }) => [id, form]));
         await rows.forget(dead);
         counts.deleted += dead.length;
       });

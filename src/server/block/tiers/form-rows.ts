@@ -1,11 +1,12 @@
 import { type Deferred, deferred, Semaphore } from '../../../base/async.ts';
-import { concatBytes, fromHex } from '../../../base/bytes.ts';
+import { concatBytes, fromHex, toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { FORM_QUESTIONS_MAX, FORMS_PER_REQUEST_MAX } from '../../../core/tiers/limits.ts';
 import { BlockErrorCode } from '../../../gen/ringfs/v1/block.ts';
 import type { DescentRequest, Milestone } from '../../../gen/ringfs/v1/descent.ts';
 import type {
   BlockForm,
+  Form,
   FormChange,
   FormsReply,
   FormsRequest,
@@ -22,6 +23,7 @@ export interface FormRow extends BlockForm {
   readonly index: number;
 }
 
+type ListedForm = BlockForm & { readonly id: BlockId; readonly form: Form };
 type Body = NonNullable<FormsRequest['body']>;
 type Waiting<T> = { readonly item: T; readonly answer: Deferred<FormRow> }[];
 
@@ -63,11 +65,12 @@ export class FormRows {
   }
 
   /** Pages of the forms in a share. One pass may miss dead forms of a block that has several. */
-  async *list(share: Share, dead: boolean): AsyncIterableIterator<FormRow[]> {
+  async *list(share: Share | undefined, dead: boolean): AsyncIterableIterator<ListedForm[]> {
+    if (share === undefined) return;
     for (let { from } = share; ; ) {
-      const { forms, index } = await this.#alone({ $case: 'list', value: { ...share, from, dead } });
+      const { forms } = await this.#alone({ $case: 'list', value: { ...share, from, dead } });
       if (forms.length === 0) return;
-      yield forms.map((form) => ({ ...form, index }));
+      yield forms.map((row) => ({ ...row, id: toHex(row.blockId) as BlockId, form: row.form! }));
       from = concatBytes([forms.at(-1)!.blockId, Uint8Array.of(0xff)]);
     }
   }

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { blockOfForm, formOf } from '../../../content/block-form.ts';
@@ -36,9 +37,7 @@ export class Forms {
   }
 
   bucket(bucket: Bucket): BucketForms {
-    const key = JSON.stringify(bucket);
-    if (!this.#buckets.has(key)) this.#buckets.set(key, this.newBucket(bucket));
-    return this.#buckets.get(key)!;
+    return getOrInsert(this.#buckets, JSON.stringify(bucket), () => this.newBucket(bucket));
   }
 
   /** The caller closes it. */
@@ -55,7 +54,7 @@ export class Forms {
 
   /** Why this cluster only reads one of its buckets, for people. */
   get refusal(): string | undefined {
-    return this.buckets.find(({ refusal }) => refusal !== undefined)?.refusal;
+    return this.buckets.find(({ marker }) => marker.refusal !== undefined)?.marker.refusal;
   }
 
   /** The active tier, unless its bucket belongs to another copy of the cluster. */

@@ -1,38 +1,17 @@
 import { toHex } from '../../../base/bytes.ts';
-import { KIB } from '../../../base/limits.ts';
-import type { Random } from '../../../base/random.ts';
 import { parseObjectName } from '../../../core/tiers/names.ts';
 import { fragmentsOn } from '../../../core/tiers/tier.ts';
-import type { ObjectStore } from '../../../ports/object-store.ts';
-import type { ScrubOptions } from '../scrub.ts';
-import type { LocalFragments } from './local-fragments.ts';
-import type { TierParts } from './parts.ts';
+import { scrubPauseMs } from '../scrub.ts';
 import { type Round, TierChore } from './tier-chore.ts';
-
-export interface FragmentScrubComponents extends TierParts {
-  readonly files: ObjectStore;
-  readonly fragments: LocalFragments;
-  readonly random: Random;
-}
 
 /**
  * Compares the fragments of this node with their checksums, slowly. A pass begins at a random one.
  */
-export class FragmentScrub extends TierChore<FragmentScrubComponents> {
+export class FragmentScrub extends TierChore {
   readonly name = 'the scrub of fragments';
-  readonly #options: ScrubOptions;
-
-  constructor(components: FragmentScrubComponents, options: ScrubOptions) {
-    super(components);
-    this.#options = options;
-  }
 
   occasion(): string | undefined {
     return fragmentsOn(this.parts.view.row, this.parts.nodeId).fragments > 0 ? '' : undefined;
-  }
-
-  intervalMs(): number {
-    return this.#options.intervalMs;
   }
 
   async run(round: Round): Promise<void> {
@@ -46,12 +25,10 @@ export class FragmentScrub extends TierChore<FragmentScrubComponents> {
   }
 
   async #check(round: Round, name: string): Promise<void> {
-    const { fragments, timers, signal } = this.parts;
+    const { fragments, options, timers, signal } = this.parts;
     if (parseObjectName(name, '') === undefined) return;
-    await round.each([name], async () => {
-      // 64 KiB on top of each, because a small one costs a seek too.
-      const bytes = (await fragments.scrub(name)) + 64 * KIB;
-      await timers.sleep((bytes * 1000) / this.#options.bytesPerSecond, signal);
-    });
+    await round.each([name], async () =>
+      timers.sleep(scrubPauseMs(await fragments.scrub(name), options.scrub), signal),
+    );
   }
 }

@@ -31,7 +31,7 @@ export class Losses extends TierChore {
     return this.parts.forms.suspects.size + this.#lost.size > 0 || !this.#stored.isEmpty ? '' : undefined;
   }
 
-  intervalMs(): number {
+  override intervalMs(): number {
     return RETRY_INTERVAL_MS;
   }
 

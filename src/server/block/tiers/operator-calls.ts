@@ -1,7 +1,6 @@
 import { forEachLimited } from '../../../base/async.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
-import type { Random } from '../../../base/random.ts';
 import { bucketUrl } from '../../../core/tiers/names.ts';
 import { isSameForm, tierOf } from '../../../core/tiers/tier.ts';
 import { type Bucket, type CheckForms, FormState, type TakeOver } from '../../../gen/ringfs/v1/tiers.ts';
@@ -19,14 +18,13 @@ import type { TierParts } from './parts.ts';
 /** Tries the bucket of a new tier, or the new address of a bucket. Returns warnings. */
 export async function probeBucket(
   parts: TierParts,
-  random: Random,
   bucket: Bucket,
   purpose: 'add' | 'move',
 ): Promise<string[]> {
   if (parts.view.identity === '') throw new ObjectStoreError('this node has not heard from the leader yet');
   const place = parts.forms.newBucket(bucket);
   try {
-    const warnings = await place.probe(random, purpose === 'add');
+    const warnings = await place.probe(parts.random, purpose === 'add');
     if (purpose === 'move') await findSamples(parts, place, bucket);
     return warnings;
   } finally {
@@ -40,13 +38,12 @@ async function findSamples(
   place: BucketForms,
   bucket: Bucket,
 ): Promise<void> {
-  if (view.share === undefined) return;
   let samples = 0;
   for await (const page of rows.list(view.share, false)) {
-    for (const { blockId, form } of page) {
-      const [id, old] = [toHex(blockId) as BlockId, tierOf(view.row, form!)?.bucket];
+    for (const { id, form } of page) {
+      const old = tierOf(view.row, form)?.bucket;
       if (old === undefined || bucketUrl(old) !== bucketUrl(bucket) || forms.suspects.has(id)) continue;
-      if ((await place.look(id, form!)) !== FormState.WHOLE && isSameForm((await rows.read(id)).form, form)) {
+      if ((await place.look(id, form)) !== FormState.WHOLE && isSameForm((await rows.read(id)).form, form)) {
         throw bucketError(bucket, `the new address lacks the block ${id}; copy all objects first`);
       }
       if (++samples === MOVE_SAMPLES_MAX) return;
@@ -61,7 +58,7 @@ export async function takeOver(
 ): Promise<string | undefined> {
   const bucket = view.row.tiers.find(({ id }) => id === tier)?.bucket;
   if (bucket === undefined) throw new ObjectStoreError('this node has not heard of the tier yet; try again');
-  return await forms.bucket(bucket).takeOver(dryRun);
+  return await forms.bucket(bucket).marker.takeOver(dryRun);
 }
 
 /** `mend` repairs the form of a block as far as it can. */

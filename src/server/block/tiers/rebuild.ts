@@ -1,5 +1,6 @@
-import { fromHex, toHex } from '../../../base/bytes.ts';
+import { fromHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
+import { REBUILD_DELAY_MS_DEFAULT } from '../../../base/limits.ts';
 import { formOf } from '../../../content/block-form.ts';
 import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import { candidateOf, chooseMembers } from '../../../core/tiers/members.ts';
@@ -8,14 +9,7 @@ import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { type Presence, stateOf } from './coded-forms.ts';
 import { REBUILD_TRIES_MAX } from './limits.ts';
-import type { TierParts } from './parts.ts';
 import { Round, TierChore } from './tier-chore.ts';
-
-export interface RebuildOptions {
-  /** Time for which the fragments of an absent node are expected back. */
-  readonly delayMs: number;
-  readonly intervalMs: number;
-}
 
 interface Replacement {
   /** Of the fragments that need a new node, or must be written again. */
@@ -31,12 +25,6 @@ export class Rebuild extends TierChore {
   readonly name = 'the rebuild';
   /** Crowded forms that the round under way has met. More are likely to follow. */
   spreading = 0;
-  readonly #options: RebuildOptions;
-
-  constructor(parts: TierParts, options: RebuildOptions) {
-    super(parts);
-    this.#options = options;
-  }
 
   /** A node that has restarted may have an empty disk. */
   occasion(): string | undefined {
@@ -53,17 +41,12 @@ export class Rebuild extends TierChore {
     return `${view.active.modeSince} ${view.epoch} ${states.join(' ')}`;
   }
 
-  intervalMs(): number {
-    return this.#options.intervalMs;
-  }
-
   async run(round: Round): Promise<void> {
     const { view, rows, coded } = this.parts;
     this.spreading = 0;
-    if (view.share === undefined) return;
     for await (const page of rows.list(view.share, false)) {
-      const own = page.filter(({ form }) => form!.tier === view.active?.id && form!.dataFragments > 0);
-      const forms = own.map(({ blockId, form }) => [toHex(blockId) as BlockId, form!] as const);
+      const own = page.filter(({ form }) => form.tier === view.active?.id && form.dataFragments > 0);
+      const forms = own.map(({ id, form }) => [id, form] as const);
       const presence = await coded.presence(forms);
       this.spreading += forms.filter(([, form]) => view.crowded(form).length > 0).length;
       await round.each([...forms.entries()], ([at, [id, form]]) =>
@@ -87,8 +70,10 @@ export class Rebuild extends TierChore {
   }
 
   #isOverdue(node: string): boolean {
-    const { view } = this.parts;
-    return !view.isPresent(node) && view.absentMs(node) >= this.#options.delayMs;
+    const { view, options } = this.parts;
+    return (
+      !view.isPresent(node) && view.absentMs(node) >= (options.rebuildDelayMs ?? REBUILD_DELAY_MS_DEFAULT)
+    );
   }
 
   async #mend(round: Round, id: BlockId, form: Form, presence: Presence, hurries = false): Promise<void> {

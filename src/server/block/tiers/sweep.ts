@@ -5,9 +5,8 @@ import { FORM_QUESTIONS_MAX } from '../../../core/tiers/limits.ts';
 import { parseObjectName } from '../../../core/tiers/names.ts';
 import { haveOneName } from '../../../core/tiers/tier.ts';
 import { type Form, FormState, type FoundObject, Verdict } from '../../../gen/ringfs/v1/tiers.ts';
-import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
+import { ObjectStoreError } from '../../../ports/object-store.ts';
 import type { BucketForms } from './bucket-forms.ts';
-import type { TierParts } from './parts.ts';
 import { type Round, TierChore } from './tier-chore.ts';
 
 interface Listed extends FoundObject {
@@ -29,14 +28,6 @@ interface Place {
  */
 export class Sweep extends TierChore {
   readonly name = 'the sweep';
-  readonly #files: ObjectStore;
-  readonly #intervalMs: number;
-
-  constructor(parts: TierParts, files: ObjectStore, intervalMs: number) {
-    super(parts);
-    this.#files = files;
-    this.#intervalMs = intervalMs;
-  }
 
   /** A recovery may have taken the row of the tier too, so fragments are swept without one. */
   occasion(): string {
@@ -44,13 +35,8 @@ export class Sweep extends TierChore {
     return `${epoch} ${row.lastId}`;
   }
 
-  intervalMs(): number {
-    return this.#intervalMs;
-  }
-
   async run(round: Round): Promise<void> {
-    const { coded, forms } = this.parts;
-    const files = this.#files;
+    const { coded, forms, files } = this.parts;
     const place: Place = {
       read: (id, object) => coded.find(id, object),
       delete: (names) => files.delete(names).then(() => true),

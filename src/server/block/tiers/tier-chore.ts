@@ -43,16 +43,16 @@ const isExpected = (error: unknown): error is Error =>
   error instanceof ObjectStoreError || error instanceof BlockRequestError;
 
 /** A chore in rounds. It plans none by itself: each answer of the leader calls `poll`. */
-export abstract class TierChore<Parts extends TierParts = TierParts> extends Chore {
+export abstract class TierChore extends Chore {
   /** For the log and the status, such as `conversion`. */
   protected abstract readonly name: string;
-  protected readonly parts: Parts;
+  protected readonly parts: TierParts;
   #occasion: string | undefined;
   #endedMs = 0;
   /** The last round that has ended. Undefined if there is nothing to do. */
   last: Round | undefined;
 
-  constructor(parts: Parts) {
+  constructor(parts: TierParts) {
     super(parts, { intervalMs: UNTIL_WOKEN, failure: 'a round has failed', run: () => this.#round() });
     this.parts = parts;
   }
@@ -60,7 +60,9 @@ export abstract class TierChore<Parts extends TierParts = TierParts> extends Cho
   /** Undefined: there is nothing to do. A round begins at once when the result changes. */
   protected abstract occasion(): string | undefined;
   /** The pause between two rounds. */
-  protected abstract intervalMs(): number;
+  protected intervalMs(): number {
+    return this.parts.options.scrub.intervalMs;
+  }
   protected abstract run(round: Round): Promise<void>;
 
   get problem(): string | undefined {

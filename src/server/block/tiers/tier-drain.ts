@@ -1,10 +1,8 @@
-import { toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { isActive, isSameForm, tierOf } from '../../../core/tiers/tier.ts';
 import { type Form, type Tier, TierMode } from '../../../gen/ringfs/v1/tiers.ts';
-import type { Conversion } from './conversion.ts';
+import { belongsInto } from './conversion.ts';
 import { RETRY_INTERVAL_MS } from './limits.ts';
-import type { TierParts } from './parts.ts';
 import { type Round, TierChore } from './tier-chore.ts';
 
 /**
@@ -13,31 +11,22 @@ import { type Round, TierChore } from './tier-chore.ts';
  */
 export class TierDrain extends TierChore {
   readonly name = 'the drain';
-  readonly #conversion: Conversion;
-
-  constructor(parts: TierParts, conversion: Conversion) {
-    super(parts);
-    this.#conversion = conversion;
-  }
 
   occasion(): string | undefined {
     const tiers = this.parts.view.row.tiers.filter((tier) => !isActive(tier) && tier.use?.forms !== 0);
     return tiers.map(({ modeSince }) => modeSince).join() || undefined;
   }
 
-  intervalMs(): number {
+  override intervalMs(): number {
     return RETRY_INTERVAL_MS;
   }
 
   async run(round: Round): Promise<void> {
     const { view, rows } = this.parts;
-    if (view.share === undefined) return;
     for await (const page of rows.list(view.share, false)) {
-      await round.each(page, async ({ blockId, form }) => {
-        const tier = tierOf(view.row, form!);
-        if (tier !== undefined && !isActive(tier)) {
-          await this.#move(toHex(blockId) as BlockId, form!, tier);
-        }
+      await round.each(page, async ({ id, form }) => {
+        const tier = tierOf(view.row, form);
+        if (tier !== undefined && !isActive(tier)) await this.#move(id, form, tier);
       });
     }
   }
@@ -51,7 +40,7 @@ export class TierDrain extends TierChore {
     if (!isSameForm(row.form, form)) return;
     if (block === undefined) return;
     const to = await forms.writableTier();
-    if (to !== undefined && this.#conversion.takes(to, form.length)) {
+    if (to !== undefined && belongsInto(this.parts, to, form.length)) {
       counts.drained += Number((await forms.write(block, to, row)).isNew);
       return;
     }

@@ -1,7 +1,6 @@
 import { defined } from '../../../base/assert.ts';
 import type { Wait } from '../../../base/async.ts';
 import type { BlockId } from '../../../base/ids.ts';
-import { REBUILD_DELAY_MS_DEFAULT } from '../../../base/limits.ts';
 import type { Random } from '../../../base/random.ts';
 import { fragmentsOn } from '../../../core/tiers/tier.ts';
 import type { GetBlock, GetReply } from '../../../gen/ringfs/v1/block.ts';
@@ -11,7 +10,6 @@ import type { HashedBlock } from '../../../ports/block-store.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { LeafCache } from '../../../ports/leaf-cache.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
-import type { ScrubOptions } from '../scrub.ts';
 import { Audit } from './audit.ts';
 import { Claims } from './claims.ts';
 import { CodedForms } from './coded-forms.ts';
@@ -26,7 +24,7 @@ import { PROGRESS_INTERVAL_MS, PROGRESS_MS_MAX } from './limits.ts';
 import { LocalFragments } from './local-fragments.ts';
 import { Losses } from './losses.ts';
 import { checkForms, probeBucket, takeOver } from './operator-calls.ts';
-import type { TierParts } from './parts.ts';
+import type { TierOptions, TierParts } from './parts.ts';
 import { Rebuild } from './rebuild.ts';
 import { RingCopies, type RingCopiesComponents } from './ring-copies.ts';
 import { StoredSuspects } from './stored-suspects.ts';
@@ -49,13 +47,6 @@ export interface TierAdapters {
   readonly cacheHasRoom: () => boolean;
 }
 
-export interface TierOptions {
-  readonly rebuildDelayMs?: number | undefined;
-  readonly scrub: ScrubOptions;
-  /** Default: COLD_BLOCK_BYTES_MIN. */
-  readonly coldBytesMin?: number | undefined;
-}
-
 export type TiersComponents = TierAdapters &
   Pick<TierParts, 'local' | 'rateLimiter' | 'timers' | 'logger'> &
   Omit<RingCopiesComponents, 'signal'> & { readonly random: Random };
@@ -76,10 +67,7 @@ export class Tiers {
   readonly #chores: readonly TierChore[];
   #pinging = false;
 
-  constructor(
-    c: TiersComponents,
-    { rebuildDelayMs = REBUILD_DELAY_MS_DEFAULT, scrub, coldBytesMin }: TierOptions,
-  ) {
+  constructor(c: TiersComponents, options: TierOptions) {
     this.#c = c;
     const { signal } = this.#abort;
     const view = new TierView(c.timers, c.nodeId);
@@ -94,8 +82,8 @@ export class Tiers {
     const forms = new Forms({ ...c, view, rows, coded, signal });
     const copies = new RingCopies({ ...c, signal });
     const counts = { converted: 0, convertedBytes: 0, rebuilt: 0, drained: 0, deleted: 0 };
-    const parts = { ...c, view, rows, coded, forms, copies, counts, signal };
-    this.#conversion = new Conversion(parts, coldBytesMin);
+    const parts = { ...c, options, view, rows, fragments, coded, forms, copies, counts, signal };
+    this.#conversion = new Conversion(parts);
     this.fragments = fragments;
     this.#parts = parts;
     this.#reads = new ColdReads({
@@ -106,20 +94,20 @@ export class Tiers {
       forward: (id, request) => copies.forward(id, request),
     });
     this.#writeThrough = new WriteThrough(parts);
-    this.#rebuild = new Rebuild(parts, { delayMs: rebuildDelayMs, intervalMs: scrub.intervalMs });
+    this.#rebuild = new Rebuild(parts);
     this.#suspects = new StoredSuspects(c, forms.suspects);
     this.#losses = new Losses(parts, this.#suspects);
-    this.#sweep = new Sweep(parts, c.files, scrub.intervalMs);
+    this.#sweep = new Sweep(parts);
     this.#chores = [
       new Claims(parts),
-      new Audit(parts, scrub.intervalMs),
+      new Audit(parts),
       this.#losses,
       this.#conversion,
       new DeadForms(parts),
-      new TierDrain(parts, this.#conversion),
+      new TierDrain(parts),
       this.#rebuild,
       this.#sweep,
-      new FragmentScrub({ ...parts, fragments }, scrub),
+      new FragmentScrub(parts),
     ];
   }
 
@@ -180,7 +168,8 @@ export class Tiers {
   async replaced(ids: readonly BlockId[]): Promise<ReadonlySet<BlockId>> {
     const { view, rows, forms } = this.#parts;
     const { active } = view;
-    if (active === undefined || (active.bucket && forms.bucket(active.bucket).refusal)) return new Set();
+    if (active === undefined || (active.bucket && forms.bucket(active.bucket).marker.refusal))
+      return new Set();
     const found = await Promise.all(ids.map((id) => rows.read(id))).catch(() => []);
     return new Set(ids.filter((id, at) => found[at]?.replacesCopies && !forms.suspects.has(id)));
   }
@@ -212,7 +201,7 @@ export class Tiers {
 
   async #answer(call: TierCall): Promise<Partial<TierCallReply>> {
     const { $case, value } = defined(call.body, 'a checked request');
-    const [parts, { random }] = [this.#parts, this.#c];
+    const parts = this.#parts;
     switch ($case) {
       case 'check': {
         const states = await checkForms(parts, value, (id) => this.#mend(id));
@@ -220,9 +209,9 @@ export class Tiers {
         return { states };
       }
       case 'probe':
-        return { warnings: await probeBucket(parts, random, value, 'add') };
+        return { warnings: await probeBucket(parts, value, 'add') };
       case 'probeMove':
-        return { warnings: await probeBucket(parts, random, value, 'move') };
+        return { warnings: await probeBucket(parts, value, 'move') };
       case 'takeOver':
         return { formerOwner: await takeOver(parts, value) };
       case 'sweep':

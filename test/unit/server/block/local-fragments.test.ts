@@ -6,11 +6,9 @@ import { formOf } from '../../../../src/content/block-form.ts';
 import { fragmentsOf } from '../../../../src/content/erasure/fragments.ts';
 import { fragmentName } from '../../../../src/core/tiers/names.ts';
 import { ObjectStoreError } from '../../../../src/ports/object-store.ts';
-import {
-  FragmentScrub,
-  type FragmentScrubComponents,
-} from '../../../../src/server/block/tiers/fragment-scrub.ts';
+import { FragmentScrub } from '../../../../src/server/block/tiers/fragment-scrub.ts';
 import { LocalFragments } from '../../../../src/server/block/tiers/local-fragments.ts';
+import type { TierParts } from '../../../../src/server/block/tiers/parts.ts';
 import { Round } from '../../../../src/server/block/tiers/tier-chore.ts';
 import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
 import { ioError } from '../../../support/blocks/segment-fixture.ts';
@@ -44,11 +42,9 @@ function setUp(code: string) {
     (await fragments.serve({ node: 'a', body: { $case: 'has', value: { names, read } } })).present;
   const scrub = async (): Promise<Round> => {
     const [timers, { signal }] = [new VirtualTimers(), new AbortController()];
-    const components = { files, fragments, timers, signal, random: seededRandom(1) };
-    const plan = new FragmentScrub(components as unknown as FragmentScrubComponents, {
-      intervalMs: 1_000,
-      bytesPerSecond: 1e6,
-    });
+    const options = { scrub: { intervalMs: 1_000, bytesPerSecond: 1e6 } };
+    const parts = { options, files, fragments, timers, signal, random: seededRandom(1) };
+    const plan = new FragmentScrub(parts as unknown as TierParts);
     const round = new Round(signal);
     await timers.resolve(plan.run(round));
     return round;

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { fromHex } from '../../../../src/base/bytes.ts';
 import { formOf } from '../../../../src/content/block-form.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
 import { Form, type FragmentsRequest } from '../../../../src/gen/ringfs/v1/tiers.ts';
@@ -32,7 +31,7 @@ async function rebuilt(scene: { nodes: string; empty: string; refusing: string }
     },
   };
   const rows = {
-    list: () => [[{ blockId: fromHex(block.id), form }]],
+    list: () => [[{ id: block.id, form }]],
     read: async () => ({ form, index: 2 }),
     async change(_: unknown, { after }: { after: Form }) {
       form = after;
@@ -48,9 +47,10 @@ async function rebuilt(scene: { nodes: string; empty: string; refusing: string }
     forms: { read: async () => block },
     rateLimiter: { take: async () => undefined },
     counts: { rebuilt: 0 },
+    options: { rebuildDelayMs: 0 },
   };
   const round = new Round(signal);
-  await new Rebuild(parts as unknown as TierParts, { delayMs: 0, intervalMs: 0 }).run(round);
+  await new Rebuild(parts as unknown as TierParts).run(round);
   const stored = form.fragments
     .map(({ node: id, index }) => (holders.has(id) && (index === 2 || !scene.empty.includes(id)) ? id : '-'))
     .join('');
