@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { FsError } from '../../base/errno.ts';
 import { holds } from '../../core/namespace/credentials.ts';
 import { readClients } from '../../core/namespace/read.ts';
-import type { RedeemReply, RedeemRequest, ServerAddress } from '../../gen/ringfs/v1/admin.ts';
+import type { RedeemReply, RedeemRequest } from '../../gen/ringfs/v1/admin.ts';
 import { dialProblem } from '../../io/grpc/port-probe.ts';
 import type { AdminHandlers } from '../../io/grpc/server.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
@@ -15,7 +15,7 @@ import { manageLinks } from '../../server/meta/admin/manage-links.ts';
 import { manageInvitations } from '../../server/meta/invitations/manage-invitations.ts';
 import { askForAnother, redeem, refusal } from '../../server/meta/invitations/redeem.ts';
 import { proposeOrFail } from '../../server/meta/replica/propose.ts';
-import { isTransient, notLeader } from '../../server/meta/replica/replica.ts';
+import { leaderReply, NotLeaderError } from '../../server/meta/replica/replica.ts';
 import type { MetaRole } from './meta-role.ts';
 
 /** The requests with which machines join and leave a cluster, and with which people share links. */
@@ -30,16 +30,14 @@ export interface EnrolmentComponents {
   readonly timers: Timers;
 }
 
-type NotLeader = { readonly $case: 'notLeader'; readonly value: ServerAddress };
 type Refused = { readonly $case: 'refused'; readonly value: string };
+type Reply<Result> = ReturnType<typeof leaderReply<Result>>;
 
 export function enrolmentHandlers(
   components: EnrolmentComponents,
 ): Pick<AdminHandlers, 'invitations' | 'links' | 'redeem' | 'revokeOwnKey' | 'keepVoters' | 'evict'> {
   const { timers, keys } = components;
-  const refusing = <Result>(
-    act: (meta: MetaRole) => Promise<Result>,
-  ): Promise<{ result: Result | Refused | NotLeader }> =>
+  const refusing = <Result>(act: (meta: MetaRole) => Promise<Result>): Reply<Result | Refused> =>
     atLeader(components, (meta) =>
       act(meta).catch((error: unknown): Refused => {
         if (!(error instanceof FsError)) throw error;
@@ -93,17 +91,14 @@ export function enrolmentHandlers(
   };
 }
 
-async function atLeader<Result>(
+function atLeader<Result>(
   components: EnrolmentComponents,
   act: (meta: MetaRole) => Promise<Result>,
-): Promise<{ result: Result | NotLeader }> {
+): Reply<Result> {
   const meta = components.meta();
-  try {
-    if (meta?.replica.isLeader() === true) return { result: await act(meta) };
-  } catch (error) {
-    if (!isTransient(error)) throw error;
-  }
-  return { result: notLeader(meta?.replica.leader()) };
+  return leaderReply(meta?.replica, () =>
+    meta?.replica.isLeader() === true ? act(meta) : Promise.reject(new NotLeaderError(undefined)),
+  );
 }
 
 /** Redeems an invitation, and adds the key to the welcome. */

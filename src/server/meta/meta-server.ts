@@ -27,7 +27,6 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../gen/ringfs/v1/meta.ts';
-import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
 import { listSessions } from './admin/list-sessions.ts';
 import { manageBlockNodes } from './admin/manage-block-nodes.ts';
@@ -39,9 +38,9 @@ import { CoherenceCounters } from './leader/coherence/counters.ts';
 import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
 import { eraseGarbage } from './leader/purge/erase-garbage.ts';
-import { NotLeaderError, notLeader, WrongClusterError } from './replica/replica.ts';
+import { leaderReply, NotLeaderError, WrongClusterError } from './replica/replica.ts';
 import { ClientRegistry } from './requests/client-registry.ts';
-import type { MetaServerComponents, ServerContext } from './requests/context.ts';
+import type { LeaderContext, MetaServerComponents, ServerContext } from './requests/context.ts';
 import { evictSession } from './requests/evict.ts';
 import { UnleasedReads } from './requests/unleased-reads.ts';
 import { ClientStream, type RequestCounters } from './streams/client-stream.ts';
@@ -112,7 +111,7 @@ export class MetaServer {
       unleased,
       connector: components.connector,
       health: components.health,
-      cluster: () => this.#readCluster(),
+      cluster: () => readCluster(replica.state),
       leadership: () => this.#leadership,
       clients: new ClientRegistry({
         replica,
@@ -281,30 +280,30 @@ export class MetaServer {
    * Changes a block node if the request has a change, and lists all block nodes. A refusal is an
    * answer, so it rejects only with unexpected errors.
    */
-  async blockNodes(request: BlockNodesRequest): Promise<BlockNodesReply> {
-    const lead = this.#leadership;
+  blockNodes(request: BlockNodesRequest): Promise<BlockNodesReply> {
     const { replica, hasCopies } = this.#c;
-    const cluster = await this.#readCluster();
-    if (lead === undefined || hasCopies === undefined || cluster === undefined) {
-      return { result: notLeader(replica.leader()) };
-    }
-    const { registry, signal } = lead;
-    const components = { replica, registry, hasCopies, replicas: cluster.replicas, signal };
-    return { result: await manageBlockNodes(components, request) };
+    return leaderReply(replica, async () => {
+      const { registry, signal } = this.#leading().lead;
+      const cluster = await readCluster(replica.state);
+      if (hasCopies === undefined || cluster === undefined) throw new NotLeaderError(replica.leader());
+      return await manageBlockNodes(
+        { replica, registry, hasCopies, replicas: cluster.replicas, signal },
+        request,
+      );
+    });
   }
 
   /**
    * Raises the cluster level. A refusal is an answer, so it rejects only with unexpected errors.
    */
-  async upgrade(request: UpgradeRequest): Promise<UpgradeReply> {
+  upgrade(request: UpgradeRequest): Promise<UpgradeReply> {
     const { replica } = this.#c;
-    const lead = this.#leadership;
     const blockNodes = async (): Promise<ServerLevel[]> => {
-      if (lead === undefined) throw new NotLeaderError(replica.leader());
+      const { lead } = this.#leading();
       const ids = (await servingNodes(lead.registry)).flatMap(({ info }) => info?.id ?? []);
       return ids.map((id) => ({ id, levelMax: lead.nodeGate.levelMaxOf(id) }));
     };
-    return { result: await raiseLevel({ replica, blockNodes }, request) };
+    return leaderReply(replica, () => raiseLevel({ replica, blockNodes }, request));
   }
 
   /**
@@ -333,20 +332,17 @@ export class MetaServer {
 
   /** Changes the clients if the request has a change, and lists them. */
   async clients(request: ClientsRequest): Promise<ClientsReply> {
-    const { replica, timers } = this.#c;
-    if (this.#leadership === undefined) {
-      return { result: notLeader(replica.leader()) };
-    }
     const streamsOf = (name: string): { remote: string; keyId: string }[] =>
       [...this.#streams]
         .filter(({ principal }) => principal?.role === 'client' && principal.name === name)
         .map(({ remote, principal }) => ({ remote, keyId: principal?.keyId ?? '' }));
-    const { clients } = this.#context;
     const flush = (): Promise<void> => this.flushMounts();
-    const result = await manageClients({ replica, timers, clients, streamsOf, flush }, request);
+    const reply = await leaderReply(this.#c.replica, () =>
+      manageClients({ ...this.#leading(), streamsOf, flush }, request),
+    );
     // A client with a path reads no moment from before its key, so it needs a new one.
     if (request.change !== undefined) this.#leadership?.past.ticker.changed();
-    return { result };
+    return reply;
   }
 
   /** At the leader: has mounts send their pending changes, but waits only briefly for them. */
@@ -363,15 +359,19 @@ export class MetaServer {
   }
 
   /** The sessions that `asker` may know of. Rejects only with unexpected errors. */
-  async sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
-    return { result: await listSessions(this.#context, request, asker) };
+  sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
+    return leaderReply(this.#c.replica, () => listSessions(this.#leading(), request, asker));
   }
 
   /** Ends the session of a silent client. Throws FsError, and what Replica.propose throws. */
   async evict(session: number): Promise<void> {
-    const lead = this.#leadership;
-    if (lead === undefined) throw new NotLeaderError(this.#c.replica.leader());
-    await evictSession({ ...this.#context, lead }, session);
+    await evictSession(this.#leading(), session);
+  }
+
+  /** Throws NotLeaderError. */
+  #leading(): LeaderContext {
+    if (this.#leadership === undefined) throw new NotLeaderError(this.#c.replica.leader());
+    return { ...this.#context, lead: this.#leadership };
   }
 
   #beginLeadership(term: number): void {
@@ -393,10 +393,6 @@ export class MetaServer {
     this.#leadership = undefined;
     this.#c.logger.info({ term: former.term }, 'not the leader any more');
     former.close();
-  }
-
-  #readCluster(): Promise<ClusterRow | undefined> {
-    return readCluster(this.#c.replica.state);
   }
 }
 

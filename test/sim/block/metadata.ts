@@ -31,6 +31,7 @@ import { FormService } from '../../../src/server/meta/leader/form-service.ts';
 import { GarbageCollector } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { servingNodes } from '../../../src/server/meta/leader/leader-state.ts';
 import { Timeline } from '../../../src/server/meta/leader/timeline.ts';
+import { leaderReply } from '../../../src/server/meta/replica/replica.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
 import { wholeBlock } from '../../support/blocks/tier-site.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
@@ -322,7 +323,8 @@ export class SimMetadata {
       if (reply.$case !== 'has') throw new Error('no answer about copies');
       return this.#c.copies?.(reply.value.present) ?? reply.value.present;
     };
-    return manageBlockNodes({ replica, registry, hasCopies, replicas, signal: this.#signal }, { change });
+    const components = { replica, registry, hasCopies, replicas, signal: this.#signal };
+    return (await leaderReply(replica, () => manageBlockNodes(components, { change }))).result;
   }
 
   #commit(ops: Op[], uploadedAt?: number): 'ok' | 'missing' {

@@ -1,4 +1,4 @@
-import { getOrInsert } from '../../../base/get-or-insert.ts';
+import { count } from '../../../base/counts.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { tableRange } from '../../../core/namespace/keys.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
@@ -12,8 +12,7 @@ import { mayKnow } from '../access/past-rights.ts';
 import { silenceOf } from '../leader/sessions/silent-clients.ts';
 import type { DirectoryParents } from '../replica/directory-parents.ts';
 import { InodePaths } from '../replica/inode-paths.ts';
-import { isTransient, NotLeaderError, notLeader } from '../replica/replica.ts';
-import type { LeaderContext, ServerContext } from '../requests/context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 import { HOLDING_TABLES, SessionHoldings } from './session-holdings.ts';
 
 /** A deeper path is too long to show. The limit also ends a walk that moves lead in a circle. */
@@ -21,30 +20,20 @@ const DEPTH_MAX = 2_048;
 /** Paths of busiest directories in one answer, which must fit into a message beside the items. */
 const PATH_CHARACTERS_MAX = 100_000;
 
-/**
- * The sessions that `asker` may know of. A refusal is an answer, so it rejects only with unexpected
- * errors.
- */
+/** The sessions that `asker` may know of. A refusal is an answer. Throws NotLeaderError. */
 export async function listSessions(
-  ctx: ServerContext,
+  ctx: LeaderContext,
   request: SessionsRequest,
   asker: Principal | undefined,
 ): Promise<NonNullable<SessionsReply['result']>> {
   const { replica, clients } = ctx;
-  try {
-    const lead = ctx.leadership();
-    if (lead === undefined) throw new NotLeaderError(replica.leader());
-    await replica.readBarrier();
-    await clients.refresh();
-    const rights = asker?.role === 'client' ? clients.rightsOf(asker) : undefined;
-    if (asker?.role === 'client' && rights === undefined) {
-      return { $case: 'refused', value: `the cluster refuses the key of client ${asker.name}` };
-    }
-    return { $case: 'sessions', value: await sessionsFor({ ...ctx, lead }, request, rights) };
-  } catch (error) {
-    if (!isTransient(error)) throw error;
-    return notLeader(replica.leader());
+  await replica.readBarrier();
+  await clients.refresh();
+  const rights = asker?.role === 'client' ? clients.rightsOf(asker) : undefined;
+  if (asker?.role === 'client' && rights === undefined) {
+    return { $case: 'refused', value: `the cluster refuses the key of client ${asker.name}` };
   }
+  return { $case: 'sessions', value: await sessionsFor(ctx, request, rights) };
 }
 
 /** A client must not learn the machines and mount points of others, nor names outside its path. */
@@ -110,7 +99,7 @@ async function busiestDirectory(
   places: readonly number[],
   root: number = ROOT_INO,
 ): Promise<number | undefined> {
-  const votes = new Map<number, { count: number }>();
+  const votes = new Map<number, number>();
   const distinct = [...new Set(places)];
   for (const [i, attr] of (await findAttrs(state, distinct)).entries()) {
     const way = [attr === undefined ? 0 : chargedDirectory(attr)];
@@ -122,10 +111,10 @@ async function busiestDirectory(
       at = await parents.parentOf(at);
     }
     if (way.at(-1) !== root) continue;
-    const count = places.filter((place) => place === distinct[i]).length;
+    const weight = places.filter((place) => place === distinct[i]).length;
     // From the top, so that the map has each directory after those above it.
-    for (const directory of way.reverse()) getOrInsert(votes, directory, () => ({ count: 0 })).count += count;
+    for (const directory of way.reverse()) count(votes, directory, weight);
   }
-  const half = (votes.get(root)?.count ?? 0) / 2;
-  return [...votes].findLast(([, { count }]) => count > half)?.[0];
+  const half = (votes.get(root) ?? 0) / 2;
+  return [...votes].findLast(([, weight]) => weight > half)?.[0];
 }

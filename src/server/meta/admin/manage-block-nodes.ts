@@ -12,10 +12,10 @@ import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockNodeRegistry } from '../leader/block-nodes/block-node-registry.ts';
 import { type HasCopies, removalCost } from '../leader/block-nodes/removal-cost.ts';
-import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
+import { isTransient, type Replica } from '../replica/replica.ts';
 
 export interface ManageBlockNodesComponents {
-  readonly replica: Pick<Replica, 'state' | 'readBarrier' | 'leader'>;
+  readonly replica: Pick<Replica, 'state' | 'readBarrier'>;
   readonly registry: BlockNodeRegistry;
   readonly hasCopies: HasCopies;
   /** Number of copies that each block should have. */
@@ -42,13 +42,13 @@ class RetryLater extends Error {
 
 /**
  * Makes a change if the operator asks for one, and lists all block nodes. A refusal is an answer,
- * so it rejects only with unexpected errors.
+ * and it throws what `Replica.propose` throws.
  */
 export async function manageBlockNodes(
   components: ManageBlockNodesComponents,
   { change, trial }: BlockNodesRequest,
 ): Promise<Result> {
-  const { registry, replicas, replica } = components;
+  const { registry, replicas } = components;
   try {
     const asked = change ?? trial;
     const cost = asked && (await checkChange(components, asked));
@@ -60,8 +60,7 @@ export async function manageBlockNodes(
       return { $case: 'refused', value: { reason: error.message, hint: error.hint } };
     }
     if (error instanceof RetryLater) return { $case: 'retry', value: error.message };
-    if (!isTransient(error)) throw error;
-    return notLeader(replica.leader());
+    throw error;
   }
 }
 
@@ -81,13 +80,13 @@ async function checkChange(
   }
   if ((node.mode ?? BlockNodeMode.UNSPECIFIED) === change.mode) return undefined;
   const others = states.filter((other) => other !== node && other.mode !== BlockNodeMode.REMOVED);
-  let cost: RemovalCost | undefined;
   if (change.mode === BlockNodeMode.DRAINING) {
     checkDrain(components, node, others, change);
     if (!change.force) await checkCode(components, others);
   }
-  if (change.mode === BlockNodeMode.REMOVED) cost = await checkRemoval(components, node, others, change);
-  return cost;
+  return change.mode === BlockNodeMode.REMOVED
+    ? await checkRemoval(components, node, others, change)
+    : undefined;
 }
 
 function checkDrain(

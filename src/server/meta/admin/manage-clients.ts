@@ -11,7 +11,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import { checkGrant, checkLevel } from '../replica/check-level.ts';
 import { directoryAt } from '../replica/directory-at.ts';
 import { proposeCommand } from '../replica/propose.ts';
-import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { ClientRegistry } from '../requests/client-registry.ts';
 import { clusterTime } from '../requests/context.ts';
 
@@ -29,7 +29,7 @@ type Result = NonNullable<ClientsReply['result']>;
 
 /**
  * Makes a change if the administrator asks for one, and lists all clients. A refusal is an answer,
- * so it rejects only with unexpected errors.
+ * and it throws what `Replica.propose` throws.
  */
 export async function manageClients(
   { replica, timers, clients, streamsOf, flush }: ManageClientsComponents,
@@ -65,8 +65,7 @@ export async function manageClients(
     if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
       return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
     }
-    if (!isTransient(error)) throw error;
-    return notLeader(replica.leader());
+    throw error;
   }
 }
 
@@ -89,21 +88,19 @@ async function commandOf(
   { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
 ): Promise<NonNullable<Command['body']>> {
   if (change.$case === 'revoke') return { $case: 'removeClient', value: { name: change.value } };
+  await replica.readBarrier();
+  const { state } = replica;
   if (change.$case === 'resume') {
-    await replica.readBarrier();
-    const client = (await readClients(replica.state)).clients.find(({ name }) => name === change.value);
+    const client = (await readClients(state)).clients.find(({ name }) => name === change.value);
     if (client === undefined) throw new FsError('ENOENT', `there is no client ${change.value}`);
     return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
   }
   const added = clusterTime(timers);
   if (change.$case === 'credentials') {
-    await replica.readBarrier();
     const { name, change: asked } = change.value;
     const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added } } : asked;
     return { $case: 'changeCredentials', value: { name, change: timed } };
   }
-  await replica.readBarrier();
-  const { state } = replica;
   if (change.$case !== 'add') {
     await checkLevel(state, LEVEL.permissions, 'a change of rights that keeps the keys needs');
     const { seen, wanted } = change.value;

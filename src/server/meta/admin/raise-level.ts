@@ -2,7 +2,7 @@ import { LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { ServerLevel, UpgradeReply, UpgradeRequest } from '../../../gen/ringfs/v1/admin.ts';
 import { proposeCommand } from '../replica/propose.ts';
-import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 export interface RaiseLevelComponents {
   readonly replica: Replica;
@@ -14,36 +14,31 @@ type Result = NonNullable<UpgradeReply['result']>;
 
 /**
  * Raises the cluster to the highest level that this leader knows, if all servers know it too. A
- * refusal is an answer, so it rejects only with unexpected errors.
+ * refusal is an answer, and it throws what `Replica.propose` throws.
  */
 export async function raiseLevel(
   components: RaiseLevelComponents,
   { dryRun, force }: UpgradeRequest,
 ): Promise<Result> {
   const { replica } = components;
-  try {
-    await replica.readBarrier();
-    const before = levelOf(await readCluster(replica.state));
-    const target = replica.levelMaxOf(replica.id) ?? LEVEL_MAX;
-    const servers = await serverLevels(components);
-    if (dryRun || before >= target) return { $case: 'levels', value: { before, level: before, servers } };
-    const older = servers.filter(({ levelMax = target }) => levelMax < target);
-    if (older.length > 0) {
-      return { $case: 'refused', value: `level ${target} is unknown to the RingFS on ${names(older)}` };
-    }
-    const silent = servers.filter(({ levelMax }) => levelMax === undefined);
-    if (silent.length > 0 && !force) {
-      return {
-        $case: 'retry',
-        value: `no word from ${names(silent)}; start or remove what is down, or use --force`,
-      };
-    }
-    await proposeCommand(replica, { $case: 'raiseLevel', value: { level: target } });
-    return { $case: 'levels', value: { before, level: levelOf(await readCluster(replica.state)), servers } };
-  } catch (error) {
-    if (!isTransient(error)) throw error;
-    return notLeader(replica.leader());
+  await replica.readBarrier();
+  const before = levelOf(await readCluster(replica.state));
+  const target = replica.levelMaxOf(replica.id) ?? LEVEL_MAX;
+  const servers = await serverLevels(components);
+  if (dryRun || before >= target) return { $case: 'levels', value: { before, level: before, servers } };
+  const older = servers.filter(({ levelMax = target }) => levelMax < target);
+  if (older.length > 0) {
+    return { $case: 'refused', value: `level ${target} is unknown to the RingFS on ${names(older)}` };
   }
+  const silent = servers.filter(({ levelMax }) => levelMax === undefined);
+  if (silent.length > 0 && !force) {
+    return {
+      $case: 'retry',
+      value: `no word from ${names(silent)}; start or remove what is down, or use --force`,
+    };
+  }
+  await proposeCommand(replica, { $case: 'raiseLevel', value: { level: target } });
+  return { $case: 'levels', value: { before, level: levelOf(await readCluster(replica.state)), servers } };
 }
 
 /** Members and block nodes. A server with both roles appears once, with the lower of its levels. */

@@ -1,4 +1,4 @@
-import { equalBytes } from '../../../base/bytes.ts';
+import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
 import { type ReadableVersions, versionRefusal } from '../../../base/format-version.ts';
 import { crc32 } from '../../../content/checksum.ts';
 import { SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
@@ -18,7 +18,6 @@ const DUMP_FORMAT_VERSION = 1;
 const DUMP_VERSIONS: ReadableVersions = { oldest: 1, newest: DUMP_FORMAT_VERSION };
 const PREFIX_BYTES = 12;
 const FRAME_HEADER_BYTES = 8;
-const NOTHING = new Uint8Array(0);
 
 /** Encodes a dump. The pieces together are the bytes of the file. */
 export async function* encodeDump(parts: AsyncIterable<SnapshotPart>): AsyncIterableIterator<Uint8Array> {
@@ -94,7 +93,7 @@ async function readPart(reader: ByteReader, number: number): Promise<SnapshotPar
 /** Reads a given number of bytes from pieces of any size. */
 class ByteReader {
   readonly #source: AsyncIterator<Uint8Array>;
-  #rest: Uint8Array = NOTHING;
+  #rest: Uint8Array = EMPTY_BYTES;
 
   constructor(source: AsyncIterator<Uint8Array>) {
     this.#source = source;

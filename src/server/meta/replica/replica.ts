@@ -2,7 +2,7 @@ import { TransientError } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import type { ApplyOutcome, RowSource } from '../../../core/namespace/types.ts';
-import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
+import type { RaftStatus, ServerAddress } from '../../../gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
 import type { KvStore } from '../../../ports/kv-store.ts';
 
@@ -38,12 +38,24 @@ export function isTransient(error: unknown): boolean {
   return error instanceof TransientError;
 }
 
+type NotLeader = { readonly $case: 'notLeader'; readonly value: ServerAddress };
+
 /** Sends an operator's call on to the leader. The fields are empty if no leader is known. */
-export function notLeader(leader: NotLeaderError['leader']): {
-  $case: 'notLeader';
-  value: { id: string; address: string };
-} {
+export function notLeader(leader: NotLeaderError['leader']): NotLeader {
   return { $case: 'notLeader', value: { id: leader?.id ?? '', address: leader?.address ?? '' } };
+}
+
+/** The reply to an operator's call. After a transient error, it names the leader. */
+export async function leaderReply<Result>(
+  replica: Pick<Replica, 'leader'> | undefined,
+  answer: () => Promise<Result>,
+): Promise<{ result: Result | NotLeader }> {
+  try {
+    return { result: await answer() };
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    return { result: notLeader(replica?.leader()) };
+  }
 }
 
 /** One applied command of the log. */

@@ -64,9 +64,8 @@ export class Bootstrap {
   readonly #others: readonly { readonly id: string; readonly address: string }[];
   #round: Round | undefined;
   #waiting: readonly Waiting[] = [];
-  #wake: AbortController | undefined;
-  /** `heard` was called for a server that the last round does not know yet. */
-  #news = false;
+  /** Aborted when `heard` is called for a server that the last round does not know yet. */
+  #news = new AbortController();
   #startedMs = 0;
   #noticeMs = BOOTSTRAP_NOTICE_MS_MIN;
 
@@ -90,8 +89,7 @@ export class Bootstrap {
     const last = this.#round?.get(id);
     const known = last !== undefined && !('silent' in last) && last.instanceId === instanceId;
     if (known || !this.#others.some((other) => other.id === id)) return;
-    this.#news = true;
-    this.#wake?.abort();
+    this.#news.abort();
   }
 
   /**
@@ -103,7 +101,7 @@ export class Bootstrap {
     this.#startedMs = timers.nowMs();
     const backoff = new Backoff(BOOTSTRAP_PAUSE);
     for (;;) {
-      this.#news = false;
+      this.#news = new AbortController();
       const before = this.#round;
       this.#round = await this.#ask(signal);
       const decision = decide(this.#self, before, this.#round);
@@ -119,13 +117,12 @@ export class Bootstrap {
       if (decision.kind === 'again') continue;
       this.#waiting = decision.waiting;
       this.#notice();
-      if (this.#hasNews()) continue;
-      await this.#pause(backoff.nextMs(), signal);
+      if (this.#news.signal.aborted) continue;
+      // The next round throws if `signal` has ended the pause.
+      await timers
+        .sleep(backoff.nextMs(), AbortSignal.any([signal, this.#news.signal]))
+        .catch(() => undefined);
     }
-  }
-
-  #hasNews(): boolean {
-    return this.#news;
   }
 
   async #ask(signal: AbortSignal): Promise<Round> {
@@ -140,22 +137,6 @@ export class Bootstrap {
       }
     });
     return new Map(await raceAbort(Promise.all(answers), signal));
-  }
-
-  /** Ends early when `heard` has news. */
-  async #pause(ms: number, signal: AbortSignal): Promise<void> {
-    const wake = new AbortController();
-    const onAbort = (): void => wake.abort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    this.#wake = wake;
-    try {
-      await this.#components.timers.sleep(ms, wake.signal);
-    } catch {
-      signal.throwIfAborted();
-    } finally {
-      this.#wake = undefined;
-      signal.removeEventListener('abort', onAbort);
-    }
   }
 
   /**
