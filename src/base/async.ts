@@ -74,6 +74,26 @@ export async function retrying<T>(
   }
 }
 
+/**
+ * Runs `call` once at a time. Callers share a call, but only one that begins after their own, so no
+ * result is too old.
+ */
+export function sharedCalls<T>(call: () => Promise<T>): () => Promise<T> {
+  let running: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | undefined;
+  return () => {
+    next ??= running.then(() => {
+      next = undefined;
+      return call();
+    });
+    running = next.then(
+      () => undefined,
+      () => undefined,
+    );
+    return next;
+  };
+}
+
 type Task = () => Promise<unknown>;
 
 /**

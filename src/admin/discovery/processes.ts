@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ifReadable, readProc } from '../../io/os/if-readable.ts';
-import { processState } from '../../io/os/process-state.ts';
+import { processExists, processState } from '../../io/os/process-state.ts';
 import { type RingfsProcess, ringfsArguments, ringfsProcesses } from '../../io/os/ringfs-processes.ts';
 
 /** `commandLine` is the content of /proc/PID/cmdline. */
@@ -23,12 +23,7 @@ export function maySignal(pid: number): boolean {
  * can get the same one. `startTicks` tells such processes apart.
  */
 export function isRingfsProcess(pid: number, startTicks?: number): boolean {
-  if (pid <= 0) return false;
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
-  }
+  if (pid <= 0 || !processExists(pid)) return false;
   if (process.platform !== 'linux') return true;
   if (startTicks !== undefined && processState(pid)?.startTicks !== startTicks) return false;
   // A process that has ended has no command line, also as a zombie.

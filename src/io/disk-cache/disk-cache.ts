@@ -6,6 +6,7 @@ import type { Leaves } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { CachedLeaves, LeafCache, LeafCacheStats } from '../../ports/leaf-cache.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { isDiskFull } from '../os/disk-usage.ts';
 import { ifGone, unlessCode } from '../os/system-errors.ts';
 import { readLeafFile, writeLeafFile } from './leaf-file.ts';
 
@@ -67,17 +68,13 @@ export class DiskCache implements LeafCache {
 
   async read(id: BlockId, first: number, count: number): Promise<Leaves | undefined> {
     try {
-      const file = await open(this.#fileOf(id), 'r');
-      try {
-        const leaves = await readLeafFile(file, first, count);
-        if (leaves === undefined) return undefined;
-        this.#hits++;
-        this.#hitBytes += leaves.data.length;
-        this.#used(id);
-        return leaves;
-      } finally {
-        await file.close();
-      }
+      await using file = await open(this.#fileOf(id), 'r');
+      const leaves = await readLeafFile(file, first, count);
+      if (leaves === undefined) return undefined;
+      this.#hits++;
+      this.#hitBytes += leaves.data.length;
+      this.#used(id);
+      return leaves;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') this.#failed(error, 'reading');
       return undefined;
@@ -133,9 +130,8 @@ export class DiskCache implements LeafCache {
     this.#failures++;
     if (this.#nowMs() < this.#pausedUntilMs) return;
     this.#pausedUntilMs = this.#nowMs() + PAUSE_MS;
-    const { code } = error as NodeJS.ErrnoException;
     // Others have filled the disk. The cache gives back a part of it.
-    if (code === 'ENOSPC' || code === 'EDQUOT') this.#enqueue(() => this.#evict(this.#bytes * KEPT_PART));
+    if (isDiskFull(error)) this.#enqueue(() => this.#evict(this.#bytes * KEPT_PART));
     this.#c.logger.warn(
       { err: error, folder: this.#folder, pauseMs: PAUSE_MS },
       `${what} the cache on disk failed: nothing is written to it for a while`,

@@ -9,8 +9,6 @@ import { memoryMetrics } from '../os/memory-budget.ts';
 import { BLOCK_THREADS } from '../threads/thread-pool.ts';
 import { PrometheusText } from './prometheus.ts';
 
-type Answer = (response: ServerResponse, query: string | undefined) => Promise<void>;
-
 const STARTING: MetricsSource = {
   metrics: () => Promise.resolve([]),
   health: () => Promise.resolve({ status: 'starting', detail: '' }),
@@ -33,11 +31,13 @@ export class MetricsServer {
     this.#logger = logger;
     this.#server = createServer((request, response) => {
       const [path = '', query] = (request.url ?? '').split('?');
-      const answer = this.#answers.get(path);
-      if (answer === undefined) send(response, 404, 'there are only /metrics and /healthz\n');
+      if (path !== '/metrics' && path !== '/healthz')
+        send(response, 404, 'there are only /metrics and /healthz\n');
       else if (request.method !== 'GET' && request.method !== 'HEAD') send(response, 405, 'only GET\n');
       else {
-        answer(response, query).catch((error: unknown) => {
+        const answer =
+          path === '/metrics' ? this.#metrics(response) : this.#health(response, query === 'serving');
+        answer.catch((error: unknown) => {
           this.#logger.warn({ err: error, path }, 'metrics could not be served');
           send(response, 500, `${(error as Error).message}\n`);
         });
@@ -47,11 +47,6 @@ export class MetricsServer {
     this.#server.requestTimeout = METRICS_REQUEST_TIMEOUT_MS;
     this.#server.headersTimeout = METRICS_REQUEST_TIMEOUT_MS;
   }
-
-  readonly #answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
-    ['/metrics', (response) => this.#metrics(response)],
-    ['/healthz', (response, query) => this.#health(response, query === 'serving')],
-  ]);
 
   /**
    * Listens. Until `serve` is called, /healthz answers that the process is starting. Resolves with

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { link, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { link, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { assert } from '../../base/assert.ts';
 import {
@@ -45,13 +45,7 @@ export class FolderStore implements ObjectStore {
     const draft = path.join(folder, `${DRAFT}${randomBytes(8).toString('hex')}`);
     try {
       await this.#make(folder);
-      const file = await open(draft, 'wx', 0o600);
-      try {
-        await file.writeFile(bytes);
-        await file.datasync();
-      } finally {
-        await file.close();
-      }
+      await writeFile(draft, bytes, { flag: 'wx', mode: 0o600, flush: true });
       await (ifAbsent ? renameIfAbsent : rename)(draft, target);
       await syncDirectory(folder);
     } catch (error) {
@@ -71,19 +65,10 @@ export class FolderStore implements ObjectStore {
 
   async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
     try {
-      const file = await open(this.#fileOf(name), 'r');
-      try {
-        if (range === undefined) return await file.readFile();
-        const { buffer, bytesRead } = await file.read(
-          Buffer.allocUnsafe(range.length),
-          0,
-          range.length,
-          range.offset,
-        );
-        return buffer.subarray(0, bytesRead);
-      } finally {
-        await file.close();
-      }
+      await using file = await open(this.#fileOf(name), 'r');
+      if (range === undefined) return await file.readFile();
+      const bytes = Buffer.allocUnsafe(range.length);
+      return bytes.subarray(0, (await file.read(bytes, 0, bytes.length, range.offset)).bytesRead);
     } catch (error) {
       if (isAbsence(error)) return undefined;
       throw this.#failure(

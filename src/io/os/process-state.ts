@@ -34,13 +34,18 @@ export function ownPidSpace(): string {
   return ifReadable(() => readlinkSync('/proc/self/ns/pid')) ?? '';
 }
 
+/** Also true for a process of another user, and for a zombie. */
+export function processExists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (thrown) {
+    return (thrown as NodeJS.ErrnoException).code === 'EPERM';
+  }
+}
+
 /** Whether the process that had this number and start time still runs. */
 export function isRunning(pid: number, startTicks: number): boolean {
-  try {
-    process.kill(pid, 0);
-  } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code !== 'EPERM') return false;
-  }
+  if (!processExists(pid)) return false;
   const now = processState(pid);
   return now === undefined ? startTicks === 0 : now.startTicks === startTicks && !hasDied(now);
 }

@@ -4,6 +4,7 @@ import { appendFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { MIB } from '../../base/limits.ts';
 import { diskBudget, START_BYTES_MIN } from '../../core/space/budget.ts';
+import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type FileSystemSpace, fileSystemSpace, isDiskFull } from './disk-usage.ts';
@@ -41,10 +42,10 @@ export class ReserveFile {
   readonly #c: ReserveFileComponents;
   readonly #directory: string;
   readonly #path: string;
-  readonly #stopping = new AbortController();
   #lastFreeBytes = 0;
   #growsFromMs = Number.NEGATIVE_INFINITY;
-  #running: Promise<void> | undefined;
+  #checks: Chore | undefined;
+  #hasFailed = false;
 
   constructor(components: ReserveFileComponents, directory: string) {
     this.#c = components;
@@ -64,34 +65,29 @@ export class ReserveFile {
       if (first) await onWaiting();
       await this.#c.timers.sleep(CHECK_INTERVAL_MS, signal);
     }
-    this.#running = this.#run();
+    const run = async (): Promise<void> => {
+      await this.check('running');
+      this.#hasFailed = false;
+    };
+    this.#checks = new Chore(this.#c, {
+      intervalMs: CHECK_INTERVAL_MS,
+      run,
+      failure: (error) => this.#failed(error),
+    });
+    this.#checks.start();
   }
 
   /** Call it after the stores are closed. Never rejects. */
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    if (this.#running === undefined) return;
-    await this.#running;
+    if (this.#checks === undefined) return;
+    await this.#checks.stop();
     await this.check('stopped').catch((error: unknown) => this.#failed(error));
   }
 
   #failed(error: unknown): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
     this.#c.logger.warn({ err: error, file: this.#path }, 'the reserve file cannot be kept');
-  }
-
-  async #run(): Promise<void> {
-    const { timers } = this.#c;
-    const { signal } = this.#stopping;
-    for (let failed = false; !signal.aborted; ) {
-      try {
-        await timers.sleep(CHECK_INTERVAL_MS, signal);
-        await this.check('running');
-        failed = false;
-      } catch (error) {
-        if (!signal.aborted && !failed) this.#failed(error);
-        failed = true;
-      }
-    }
   }
 
   /**

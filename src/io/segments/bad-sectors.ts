@@ -1,5 +1,5 @@
 import { BlockStoreError } from '../../ports/block-store.ts';
-import type { SegmentFile, SegmentFiles } from './files.ts';
+import { type SegmentFile, type SegmentFiles, withSegment } from './files.ts';
 
 /** The kernel reads a file in pages, so a bad sector makes its whole page unreadable. */
 const PAGE_BYTES = 4096;
@@ -26,15 +26,12 @@ export class BadSectors {
   async confirm(files: Pick<SegmentFiles, 'open'>): Promise<void> {
     const rounds = Math.ceil(CONFIRMATIONS_MIN / this.#count);
     for (const [segment, pages] of this.#pages) {
-      const file = await files.open(segment, 'read');
-      try {
+      await withSegment(files, segment, async (file) => {
         for (let round = 0; round < rounds; round++) {
           await file.sync();
           for (const page of pages) await assertUnreadable(file, segment, page);
         }
-      } finally {
-        await file.close();
-      }
+      });
     }
   }
 

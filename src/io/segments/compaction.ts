@@ -1,8 +1,10 @@
-import { TaskGroup } from '../../base/async.ts';
+import { Semaphore, TaskGroup } from '../../base/async.ts';
+import { Chore, UNTIL_WOKEN } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import type { SegmentFiles } from './files.ts';
+import { type SegmentFiles, withSegment } from './files.ts';
 import { hasContent, RECORD_TOUCH, recordSize, SEGMENT_HEADER_BYTES } from './format.ts';
+import type { InspectedStore } from './inspection.ts';
 import { type ScannedRecord, scanSegment } from './scan.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
@@ -17,15 +19,11 @@ export interface CompactionComponents {
 }
 
 /** The part of the store that compaction uses. */
-export interface CompactedStore {
+export interface CompactedStore extends Omit<InspectedStore, 'evacuate'> {
   /** Copies the record to the end of the store if the index refers to it. */
   move(segment: number, record: ScannedRecord): Promise<void>;
   /** Bytes that compaction may write. */
   space(): Promise<number>;
-  /** Makes the index durable. A start reads no record of a segment before the returned one. */
-  checkpoint(): Promise<number>;
-  /** Closes the segment for reads. Resolves when the last read has ended. */
-  retireReaders(segment: number): Promise<void>;
   /** True if the segment is damaged and will be set aside. */
   damaged(segment: number): boolean;
   /** True while puts or gets are under way. */
@@ -59,44 +57,36 @@ const PADDING_PART_MAX = 1 / 64;
  * A file is deleted only if the index on disk does not refer to it, no start would read records
  * from it, and no read uses it.
  */
-export class Compaction {
+export class Compaction extends Chore {
   readonly #c: CompactionComponents;
   readonly #options: CompactionOptions;
-  readonly #abort = new AbortController();
-  #running: Promise<void> | undefined;
-  #pass: Promise<void> | undefined;
-  #wanted = false;
-  #wake: (() => void) | undefined;
+  /** One pass runs at a time. */
+  readonly #turn = new Semaphore(1);
+  #isWanted = false;
   /** Segments with unreadable records, and their live bytes. Skipped until these change. */
   readonly #unreadable = new Map<number, number>();
 
   constructor(components: CompactionComponents, options: CompactionOptions) {
+    super(components, { intervalMs: UNTIL_WOKEN, failure: 'compaction has failed', run: () => this.#run() });
     this.#c = components;
     this.#options = options;
   }
 
-  start(): void {
-    this.#running = this.#run();
+  override async stop(): Promise<void> {
+    await super.stop();
+    await this.#turn.run(() => Promise.resolve());
   }
 
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    this.#wake?.();
-    await this.#running;
-    await this.#pass;
-  }
-
-  /** Call when a record has died. */
+  /** Call when a record has died. Many calls during a long pass make one request. */
   kick(): void {
-    this.#wanted = true;
-    this.#wake?.();
+    if (this.#isWanted) return;
+    this.#isWanted = true;
+    void this.wake();
   }
 
   /** Runs a pass that also rewrites segments with few dead records. Throws errors of the disk. */
-  async reclaim(): Promise<void> {
-    // A pass that is under way may have missed the latest dead records.
-    await this.#pass?.catch(() => {});
-    await this.#once(() => this.#passOver(true));
+  reclaim(): Promise<void> {
+    return this.#turn.run(() => this.#passOver(true));
   }
 
   /**
@@ -112,9 +102,8 @@ export class Compaction {
     }
     for (let attempt = 0; left.length > 0 && attempt < ERASE_ATTEMPTS_MAX; attempt++) {
       // A segment stays in use until its last record is committed.
-      if (attempt > 0) await timers.sleep(PASS_INTERVAL_MS, this.#abort.signal);
-      while (this.#pass !== undefined) await this.#pass.catch(() => {});
-      await this.#once(() => this.#empty(left));
+      if (attempt > 0) await timers.sleep(PASS_INTERVAL_MS, this.signal);
+      await this.#turn.run(() => this.#empty(left));
       left = left.filter((segment) => writer.sizes.has(segment));
     }
     return left.length;
@@ -132,8 +121,7 @@ export class Compaction {
       verifyContent: false,
     };
     try {
-      const file = await files.open(segment, 'read');
-      const scanned = await scanSegment(file, options, async () => {}).finally(() => file.close());
+      const scanned = await withSegment(files, segment, (file) => scanSegment(file, options, async () => {}));
       return scanned.paddingBytes !== dead || scanned.goodEnd !== size;
     } catch {
       return writer.sizes.has(segment); // the rewrite reports the error
@@ -145,40 +133,25 @@ export class Compaction {
     // Without an active segment, no checkpoint lies behind the others.
     if (writer.active === undefined || segments.includes(writer.active)) await writer.seal();
     for (const segment of segments) {
-      if (this.#abort.signal.aborted) return;
+      if (this.signal.aborted) return;
       if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, true);
       await this.#removeDead(false);
     }
   }
 
+  /** Each record that dies asks for a run, so the pause is a part of the run. */
   async #run(): Promise<void> {
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      if (!this.#wanted) {
-        await new Promise<void>((resolve) => {
-          this.#wake = resolve;
-        });
-        this.#wake = undefined;
-      }
-      if (signal.aborted) return;
-      this.#wanted = false;
-      try {
-        await this.#once(() => this.#passOver(false));
-        await this.#c.timers.sleep(PASS_INTERVAL_MS, signal);
-      } catch (error) {
-        if (signal.aborted) return;
-        this.#c.logger.warn({ err: error }, 'compaction was interrupted');
-        this.#wanted = true;
-        await this.#c.timers.sleep(10 * PASS_INTERVAL_MS, signal).catch(() => {});
-      }
+    this.#isWanted = false;
+    let pauseMs = PASS_INTERVAL_MS;
+    try {
+      await this.#turn.run(() => this.#passOver(false));
+    } catch (error) {
+      this.signal.throwIfAborted();
+      this.#c.logger.warn({ err: error }, 'compaction was interrupted');
+      pauseMs *= 10;
+      this.kick();
     }
-  }
-
-  #once(pass: () => Promise<void>): Promise<void> {
-    this.#pass ??= pass().finally(() => {
-      this.#pass = undefined;
-    });
-    return this.#pass;
+    await this.#c.timers.sleep(pauseMs, this.signal);
   }
 
   async #passOver(eager: boolean): Promise<void> {
@@ -186,7 +159,7 @@ export class Compaction {
     if (!usage.complete) return;
     await this.#removeDead(eager);
     // Each round removes one segment and writes less than one, so the number of rounds is limited.
-    for (let rounds = writer.sizes.size + 1; rounds > 0 && !this.#abort.signal.aborted; rounds--) {
+    for (let rounds = writer.sizes.size + 1; rounds > 0 && !this.signal.aborted; rounds--) {
       const space = await this.#c.store.space();
       const low = space < 4 * this.#options.segmentSizeBytesMax;
       await this.#sealActive(eager || low);
@@ -217,7 +190,7 @@ export class Compaction {
     if (dead.length === 0) return;
     const replayFrom = await this.#c.store.checkpoint();
     for (const segment of dead) {
-      if (segment >= replayFrom || this.#abort.signal.aborted) continue;
+      if (segment >= replayFrom || this.signal.aborted) continue;
       await this.#remove(segment);
     }
   }
@@ -278,7 +251,7 @@ export class Compaction {
 
   async #rewrite(segment: number, hurry: boolean): Promise<void> {
     const { files, logger, usage } = this.#c;
-    const { signal } = this.#abort;
+    const { signal } = this;
     const { storeId } = this.#options;
     const liveBefore = usage.live(segment);
     const file = await files.open(segment, 'read');
@@ -308,6 +281,6 @@ export class Compaction {
 
   async #throttle(bytes: number, hurry: boolean): Promise<void> {
     if (hurry || !this.#c.store.busy()) return;
-    await this.#c.timers.sleep((bytes * 1000) / BUSY_BYTES_PER_SECOND, this.#abort.signal);
+    await this.#c.timers.sleep((bytes * 1000) / BUSY_BYTES_PER_SECOND, this.signal);
   }
 }

@@ -6,13 +6,19 @@ import type { SegmentFiles } from './files.ts';
 const SPACE_TTL_MS = 1000;
 const SPACE_LOW_BYTES = 256 * 1024 * 1024;
 
+interface DiskSpaceComponents {
+  readonly files: SegmentFiles;
+  readonly clock: Clock;
+  readonly fileBytes: () => number;
+}
+
 export interface DiskSpaceOptions {
-  /** Bytes that all segments together may take. Undefined: the size of the disk. */
-  readonly capacityBytes: number | undefined;
-  /** Bytes to leave free on the disk, for the index and for others. Undefined: by its size. */
-  readonly reserveBytes: number | undefined;
+  /** Bytes that all segments together may take. Default: the size of the disk. */
+  readonly capacityBytes?: number | undefined;
+  /** Bytes to leave free on the disk, for the index and for others. Default: by its size. */
+  readonly reserveBytes?: number | undefined;
   /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
-  readonly keptBytes: (() => number) | undefined;
+  readonly keptBytes?: (() => number) | undefined;
   /** Bytes of the capacity that other files of the node take. */
   readonly otherBytes?: (() => number) | undefined;
   /** More free bytes, which only deletes and compaction may use. So a full store can make room. */
@@ -21,18 +27,11 @@ export interface DiskSpaceOptions {
 
 /** Estimates how many bytes may still be written. */
 export class DiskSpace {
-  readonly #components: {
-    readonly files: SegmentFiles;
-    readonly clock: Clock;
-    readonly fileBytes: () => number;
-  };
+  readonly #components: DiskSpaceComponents;
   readonly #options: DiskSpaceOptions;
   #last = { totalBytes: 0, availableBytes: 0, fileBytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  constructor(
-    components: { readonly files: SegmentFiles; readonly clock: Clock; readonly fileBytes: () => number },
-    options: DiskSpaceOptions,
-  ) {
+  constructor(components: DiskSpaceComponents, options: DiskSpaceOptions) {
     this.#components = components;
     this.#options = options;
   }

@@ -6,6 +6,7 @@ import { ExpectedFiles } from '../os/expected-files.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { ifGone } from '../os/system-errors.ts';
 import { FileWrites, openDirect } from './file-writes.ts';
+import { SEGMENT_HEADER_BYTES } from './format.ts';
 
 /** A segment file. This is an interface so that tests can make it fail. Errors have a `code`. */
 export interface SegmentFile {
@@ -58,6 +59,22 @@ function fileName(segment: number): string {
 
 export const segmentPath = (directory: string, segment: number): string => join(directory, fileName(segment));
 
+/** Opens a segment for reads, for the time of `use`. */
+export async function withSegment<T>(
+  files: Pick<SegmentFiles, 'open'>,
+  segment: number,
+  use: (file: SegmentFile) => Promise<T>,
+): Promise<T> {
+  const file = await files.open(segment, 'read');
+  return await use(file).finally(() => file.close());
+}
+
+/** The bytes of the header of a segment. They are fewer in a shorter file. */
+export async function headerBytesOf(file: SegmentFile): Promise<Uint8Array> {
+  const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
+  return bytes.subarray(0, await file.read(bytes, 0));
+}
+
 /** Numbers of the segments in a folder, in order. */
 export async function segmentsIn(directory: string): Promise<number[]> {
   const numbers = (await readdir(directory)).flatMap((name) => NAME.exec(name)?.[1] ?? []).map(Number);
@@ -69,6 +86,7 @@ export async function segmentsIn(directory: string): Promise<number[]> {
  */
 export function localSegmentFiles(folder: string, onLost?: (reason: string) => void): SegmentFiles {
   const directory = resolve(folder);
+  const aside = join(directory, QUARANTINE_FOLDER);
   const writes = new FileWrites();
   const expected = new ExpectedFiles(directory, onLost);
   const openFile = async (segment: number, flags: 'r' | 'r+' | 'wx+'): Promise<SegmentFile> => {
@@ -105,26 +123,21 @@ export function localSegmentFiles(folder: string, onLost?: (reason: string) => v
     },
     async quarantine(segment) {
       expected.forget(fileName(segment));
-      const folder = join(directory, QUARANTINE_FOLDER);
-      await mkdir(folder, { recursive: true });
-      await rename(join(directory, fileName(segment)), join(folder, fileName(segment)));
-      await syncDirectory(folder);
+      await mkdir(aside, { recursive: true });
+      await rename(segmentPath(directory, segment), segmentPath(aside, segment));
+      await syncDirectory(aside);
       await syncDirectory(directory);
     },
     async quarantined() {
-      const folder = join(directory, QUARANTINE_FOLDER);
-      const names = await readdir(folder).catch(ifGone([]));
       const found: { segment: number; bytes: number }[] = [];
-      for (const name of names) {
-        const match = NAME.exec(name);
-        if (match) found.push({ segment: Number(match[1]), bytes: (await stat(join(folder, name))).size });
+      for (const segment of await segmentsIn(aside).catch(ifGone([]))) {
+        found.push({ segment, bytes: (await stat(segmentPath(aside, segment))).size });
       }
       return found;
     },
     async expireQuarantine(ageMs) {
-      const folder = join(directory, QUARANTINE_FOLDER);
-      for (const segment of await segmentsIn(folder).catch(ifGone([]))) {
-        const file = segmentPath(folder, segment);
+      for (const segment of await segmentsIn(aside).catch(ifGone([]))) {
+        const file = segmentPath(aside, segment);
         // The move has set this time.
         if (Date.now() - (await stat(file)).ctimeMs > ageMs) await rm(file, { force: true });
       }

@@ -101,28 +101,21 @@ export function encodeSegmentHeader(header: Omit<SegmentHeader, 'isOld'>): Uint8
   return out;
 }
 
-/** The version of an intact segment header, if this program cannot read it. Otherwise undefined. */
-export function unknownSegmentVersion(bytes: Uint8Array): number | undefined {
+/** The version of an intact segment header, also of one that this program cannot read. */
+export function segmentVersion(bytes: Uint8Array): number | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, SEGMENT_HEADER_BYTES);
   if (view.getUint32(0, true) !== SEGMENT_MAGIC) return undefined;
   const crc = crc32(bytes.subarray(0, SEGMENT_HEADER_BYTES - 4));
-  if (view.getUint32(SEGMENT_HEADER_BYTES - 4, true) !== crc) return undefined;
-  const version = view.getUint32(4, true);
-  return versionRefusal(version, SEGMENT_VERSIONS) === undefined ? undefined : version;
+  return view.getUint32(SEGMENT_HEADER_BYTES - 4, true) === crc ? view.getUint32(4, true) : undefined;
 }
 
 /** Undefined if these bytes are no segment header of a version that this program reads. */
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | undefined {
-  if (bytes.length < SEGMENT_HEADER_BYTES) return undefined;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, SEGMENT_HEADER_BYTES);
-  if (view.getUint32(0, true) !== SEGMENT_MAGIC) return undefined;
-  const version = view.getUint32(4, true);
-  if (versionRefusal(version, SEGMENT_VERSIONS) !== undefined) return undefined;
-  const crc = crc32(bytes.subarray(0, SEGMENT_HEADER_BYTES - 4));
-  if (view.getUint32(SEGMENT_HEADER_BYTES - 4, true) !== crc) return undefined;
+  const version = segmentVersion(bytes);
+  if (version === undefined || versionRefusal(version, SEGMENT_VERSIONS) !== undefined) return undefined;
   return {
-    segment: view.getUint32(8, true),
+    segment: new DataView(bytes.buffer, bytes.byteOffset).getUint32(8, true),
     storeId: bytes.slice(16, 16 + STORE_ID_BYTES),
     isOld: version < FORMAT_VERSION,
     clusterId: getName(bytes, 32),

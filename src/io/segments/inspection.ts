@@ -2,8 +2,8 @@ import { equalBytes } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BlockIndex, IndexEntry } from './block-index.ts';
-import type { SegmentFiles } from './files.ts';
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from './format.ts';
+import { headerBytesOf, type SegmentFiles, withSegment } from './files.ts';
+import { decodeSegmentHeader } from './format.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
 
@@ -119,17 +119,12 @@ export class Inspection {
   async #damageOf(segment: number, end: number | undefined): Promise<Damage | undefined> {
     if (end === undefined) return undefined;
     try {
-      const file = await this.#c.files.open(segment, 'read');
-      try {
+      return await withSegment(this.#c.files, segment, async (file) => {
         if ((await file.size()) < end) return 'short';
-        const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
-        const length = await file.read(bytes, 0);
-        const header = decodeSegmentHeader(bytes.subarray(0, length));
+        const header = decodeSegmentHeader(await headerBytesOf(file));
         const own = header !== undefined && header.segment === segment;
         return own && equalBytes(header.storeId, this.#storeId) ? undefined : 'header';
-      } finally {
-        await file.close();
-      }
+      });
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ENOENT') return 'missing';

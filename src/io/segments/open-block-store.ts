@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { sharedCalls } from '../../base/async.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import { PoolShare } from '../os/pool-share.ts';
 import { openDerivedKv } from '../rocksdb/derived-kv.ts';
@@ -72,24 +73,8 @@ export function filesInShare(files: SegmentFiles, { reads, writes }: PoolShare):
     ...files,
     create: async (segment) => inShare(await files.create(segment)),
     open: async (segment, mode) => inShare(await reads.run(() => files.open(segment, mode))),
-    space: oneAtATime(() => files.space()),
-    quarantined: oneAtATime(() => files.quarantined()),
-  };
-}
-
-/** These calls must not wait behind the reads of clients, because a report waits for them. */
-function oneAtATime<T>(call: () => Promise<T>): () => Promise<T> {
-  let running: Promise<unknown> = Promise.resolve();
-  let next: Promise<T> | undefined;
-  // Callers share a call only if it begins after their own, so no result is too old.
-  return () => {
-    if (next !== undefined) return next;
-    const shared = running.then(() => {
-      next = undefined;
-      return call();
-    });
-    next = shared;
-    running = shared.catch(() => undefined);
-    return shared;
+    // These must not wait behind the reads of clients, because a report waits for them.
+    space: sharedCalls(() => files.space()),
+    quarantined: sharedCalls(() => files.quarantined()),
   };
 }

@@ -1,8 +1,8 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { StoreFiles } from '../../ports/block-store.ts';
 import type { StoreFilesReader } from '../../ports/store-files.ts';
-import { localSegmentFiles, type SegmentFiles, segmentsIn } from './files.ts';
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from './format.ts';
+import { headerBytesOf, localSegmentFiles, type SegmentFiles, segmentsIn, withSegment } from './files.ts';
+import { decodeSegmentHeader } from './format.ts';
 import { openCached, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 
 /** See `OpenStoreFiles`. */
@@ -37,12 +37,6 @@ export async function openStoreFiles({
 async function hasStore(files: SegmentFiles, storeId: Uint8Array): Promise<boolean> {
   const last = (await segmentsIn(files.directory)).at(-1);
   if (last === undefined) return false;
-  const file = await files.open(last, 'read');
-  try {
-    const header = Buffer.alloc(SEGMENT_HEADER_BYTES);
-    await file.read(header, 0);
-    return equalBytes(decodeSegmentHeader(header)?.storeId ?? Buffer.alloc(0), storeId);
-  } finally {
-    await file.close();
-  }
+  const header = decodeSegmentHeader(await withSegment(files, last, headerBytesOf));
+  return header !== undefined && equalBytes(header.storeId, storeId);
 }

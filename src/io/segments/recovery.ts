@@ -6,7 +6,7 @@ import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BadSectors } from './bad-sectors.ts';
 import type { BlockIndex, Checkpoint, IndexEntry } from './block-index.ts';
-import type { SegmentFile, SegmentFiles } from './files.ts';
+import { headerBytesOf, type SegmentFile, type SegmentFiles, withSegment } from './files.ts';
 import {
   decodeSegmentHeader,
   hasContent,
@@ -18,8 +18,8 @@ import {
   SEGMENT_HEADER_BYTES,
   SEGMENT_VERSIONS,
   type SegmentHeader,
+  segmentVersion,
   storedName,
-  unknownSegmentVersion,
 } from './format.ts';
 import { contentIsGood, type ScannedRecord, scanSegment } from './scan.ts';
 import { confirmRecords, isUnconfirmed } from './unconfirmed-records.ts';
@@ -50,6 +50,7 @@ export interface RecoveryComponents {
 export interface RecoveryOptions {
   readonly clusterId: string;
   readonly nodeId: string;
+  /** Content at the end of the segments that a rebuild of the index hashes. Default 512 MiB. */
   readonly rebuildVerifyBytes?: number;
 }
 
@@ -75,20 +76,12 @@ export async function recoverStore(
   // Numbers are never used again, because the index may still refer to a segment that is gone.
   const quarantined = (await files.quarantined()).map(({ segment }) => segment);
   const lastSegment = Math.max(numbers.at(-1) ?? 0, ...quarantined, saved?.position.segment ?? 0);
+  const nothing = { tail: undefined, blocks: 0, storedBytes: 0, lastSegment, unread: false, damaged: [] };
   if (numbers.length === 0) {
     if (saved !== undefined && saved.counters.blocks > 0) {
       logger.error(saved.counters, 'there are no segments for the index: all blocks of this node are lost');
     }
-    const counters = saved?.counters ?? { blocks: 0, storedBytes: 0 };
-    return {
-      storeId: saved?.storeId,
-      tail: undefined,
-      ...counters,
-      sizes: new Map(),
-      lastSegment,
-      unread: false,
-      damaged: [],
-    };
+    return { ...nothing, ...saved?.counters, storeId: saved?.storeId, sizes: new Map() };
   }
   const storeId = known ?? saved?.storeId;
   if (storeId === undefined) {
@@ -103,16 +96,7 @@ export async function recoverStore(
       );
     }
     await index.clear();
-    return {
-      storeId,
-      tail: undefined,
-      blocks: 0,
-      storedBytes: 0,
-      sizes,
-      lastSegment,
-      unread: false,
-      damaged: [],
-    };
+    return { ...nothing, storeId, sizes };
   }
   const checkpoint = usableCheckpoint(components, saved, storeId);
   if (checkpoint === undefined) {
@@ -205,14 +189,7 @@ function firstOfLast(sizes: ReadonlyMap<number, number>, bytes: number): number 
 
 async function sizesOf(files: SegmentFiles, numbers: readonly number[]): Promise<Map<number, number>> {
   const sizes = new Map<number, number>();
-  for (const segment of numbers) {
-    const file = await files.open(segment, 'read');
-    try {
-      sizes.set(segment, await file.size());
-    } finally {
-      await file.close();
-    }
-  }
+  for (const segment of numbers) sizes.set(segment, await withSegment(files, segment, (file) => file.size()));
   return sizes;
 }
 
@@ -224,30 +201,26 @@ async function readHeaders(
   const numbers = await files.list();
   const headers = new Map<number, SegmentHeader | undefined>();
   for (const segment of numbers) {
-    const file = badSectors.tolerate(segment, await files.open(segment, 'read'));
-    try {
-      const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
-      const length = await file.read(bytes, 0);
-      const header = decodeSegmentHeader(bytes.subarray(0, length));
-      refuseUnknownVersion(segment, bytes.subarray(0, length));
-      if (header === undefined) logger.error({ segment }, 'a segment header is unreadable');
-      else if (header.clusterId !== storedName(owner.clusterId)) {
-        const message = `segments belong to cluster ${header.clusterId}, not ${owner.clusterId}`;
-        throw new BlockStoreError('io', message);
-      } else if (header.nodeId !== storedName(owner.nodeId)) {
-        logger.warn({ segment, writtenBy: header.nodeId }, 'a segment was written under another node name');
-      }
-      headers.set(segment, header);
-    } finally {
-      await file.close();
+    const bytes = await withSegment(files, segment, (file) =>
+      headerBytesOf(badSectors.tolerate(segment, file)),
+    );
+    const header = decodeSegmentHeader(bytes);
+    refuseUnknownVersion(segment, bytes);
+    if (header === undefined) logger.error({ segment }, 'a segment header is unreadable');
+    else if (header.clusterId !== storedName(owner.clusterId)) {
+      const message = `segments belong to cluster ${header.clusterId}, not ${owner.clusterId}`;
+      throw new BlockStoreError('io', message);
+    } else if (header.nodeId !== storedName(owner.nodeId)) {
+      logger.warn({ segment, writtenBy: header.nodeId }, 'a segment was written under another node name');
     }
+    headers.set(segment, header);
   }
   return headers;
 }
 
 /** Throws if a newer program wrote the segment. Its blocks are intact, so it is not damaged. */
 function refuseUnknownVersion(segment: number, bytes: Uint8Array): void {
-  const version = unknownSegmentVersion(bytes);
+  const version = segmentVersion(bytes);
   const wrong = version === undefined ? undefined : versionRefusal(version, SEGMENT_VERSIONS);
   if (wrong === undefined) return;
   throw new BlockStoreError('io', `segment ${segment} ${wrong.problem}: ${wrong.advice}`);

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { Semaphore } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, SEGMENT_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
@@ -24,7 +25,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { BlockIndex, type IndexEntry } from './block-index.ts';
 import { type Change, Committer } from './committer.ts';
 import { Compaction } from './compaction.ts';
-import { DiskSpace } from './disk-space.ts';
+import { DiskSpace, type DiskSpaceOptions } from './disk-space.ts';
 import { DIRECT_BYTES_MIN } from './file-writes.ts';
 import type { SegmentFiles } from './files.ts';
 import {
@@ -36,9 +37,8 @@ import {
   STORE_ID_BYTES,
 } from './format.ts';
 import { Inspection } from './inspection.ts';
-import { type RecoveredStore, recoverStore } from './recovery.ts';
+import { type RecoveredStore, type RecoveryOptions, recoverStore } from './recovery.ts';
 import { Relocation } from './relocation.ts';
-import type { ScannedRecord } from './scan.ts';
 import { openCached, type PlacedBlock, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 import { SegmentUsage } from './segment-usage.ts';
 import { SegmentWriter } from './segment-writer.ts';
@@ -56,21 +56,9 @@ export interface SegmentStoreComponents {
   readonly logger: Logger;
 }
 
-export interface SegmentStoreOptions {
-  readonly clusterId: string;
-  readonly nodeId: string;
-  /** Bytes that all segments together may take. Default: the size of the disk. */
-  readonly capacityBytes?: number;
-  /** Bytes to leave free on the disk, for the index and for others. Default: by its size. */
-  readonly reserveBytes?: number;
-  /** Free bytes that puts must leave, if that is more. Another store on this disk needs them. */
-  readonly keptBytes?: (() => number) | undefined;
-  /** Bytes of the capacity that other files of the node take. */
-  readonly otherBytes?: (() => number) | undefined;
+export interface SegmentStoreOptions extends RecoveryOptions, Omit<DiskSpaceOptions, 'headroomBytes'> {
   /** Default: a small part of the capacity, because compaction needs free space for one segment. */
   readonly segmentSizeBytesMax?: number;
-  /** Content at the end of the segments that a rebuild of the index hashes. Default 512 MiB. */
-  readonly rebuildVerifyBytes?: number;
   /** Whether the cluster's level allows padding. Default: it does not. */
   readonly padsRecords?: () => boolean;
   /** See `SegmentWriterOptions`. Default: the size from which a write bypasses the page cache. */
@@ -93,12 +81,11 @@ export async function openSegmentStore(
 ): Promise<BlockStore> {
   const { files, kv, logger, timers } = components;
   const index = new BlockIndex({ kv, onDamaged: components.onIndexDamaged });
-  const recovered = await recoverStore({ files, index, logger }, options).catch((error: unknown) => {
+  const fail = (error: unknown): never => {
     throw storeError(error);
-  });
-  const { totalBytes } = await files.space().catch((error: unknown) => {
-    throw storeError(error);
-  });
+  };
+  const recovered = await recoverStore({ files, index, logger }, options).catch(fail);
+  const { totalBytes } = await files.space().catch(fail);
   const roomBytes = Math.min(totalBytes, options.capacityBytes ?? totalBytes) * HEADROOM_PART;
   const segmentSizeBytesMax =
     options.segmentSizeBytesMax ??
@@ -113,13 +100,7 @@ export async function openSegmentStore(
   );
   const space = new DiskSpace(
     { files, clock: timers, fileBytes: () => writer.fileBytes },
-    {
-      capacityBytes: options.capacityBytes,
-      reserveBytes: options.reserveBytes,
-      keptBytes: options.keptBytes,
-      otherBytes: options.otherBytes,
-      headroomBytes: Math.min(segmentSizeBytesMax, Math.floor(roomBytes)),
-    },
+    { ...options, headroomBytes: Math.min(segmentSizeBytesMax, Math.floor(roomBytes)) },
   );
   const store = new SegmentStore(
     { ...components, index, writer, space },
@@ -157,7 +138,7 @@ class SegmentStore implements BlockStore {
   readonly #compaction: Compaction;
   readonly #inspection: Inspection;
   #unread: boolean;
-  #inspecting: Promise<unknown> = Promise.resolve();
+  readonly #inspecting = new Semaphore(1);
   readonly #storeId: Uint8Array;
   readonly files: StoreFiles;
   /** Blocks whose delete failed. They are in the index, but the disk may have the delete record. */
@@ -205,7 +186,8 @@ class SegmentStore implements BlockStore {
       append: (change, content) => this.#append(change, content),
     });
     const store = {
-      move: (segment: number, record: ScannedRecord) => relocation.move(segment, record),
+      move: relocation.move.bind(relocation),
+      evacuate: relocation.evacuate.bind(relocation),
       space: () => space.forCompaction(),
       checkpoint: () => this.#checkpoint(),
       retireReaders: (segment: number) => this.#readers.retire(segment),
@@ -213,10 +195,8 @@ class SegmentStore implements BlockStore {
       busy: () => this.#gate.changes > relocation.moving || this.#gate.reads > 0,
     };
     this.#compaction = new Compaction({ files, writer, usage: this.#usage, timers, logger, store }, options);
-    const evacuate = (id: BlockId, entry: IndexEntry, what: 'block' | 'touch'): Promise<boolean> =>
-      relocation.evacuate(id, entry, what);
     this.#inspection = new Inspection(
-      { files, index: this.#index, writer, usage: this.#usage, logger, store: { ...store, evacuate } },
+      { files, index: this.#index, writer, usage: this.#usage, logger, store },
       { storeId: options.storeId, damaged: recovered.damaged },
     );
   }
@@ -234,7 +214,6 @@ class SegmentStore implements BlockStore {
         }
       },
     );
-    this.#compaction.start();
   }
 
   put(block: HashedBlock | StoredBlock, uploadedAt = 0, replaces = false): Promise<{ existed: boolean }> {
@@ -349,10 +328,7 @@ class SegmentStore implements BlockStore {
   inspect(limit: number): Promise<StoreInspection> {
     return this.#gate.reading(async () => {
       await this.#counting;
-      // One inspection at a time.
-      const inspection = this.#inspecting.then(() => this.#inspection.run(limit));
-      this.#inspecting = inspection.catch(() => {});
-      const lost = await inspection;
+      const lost = await this.#inspecting.run(() => this.#inspection.run(limit));
       const unread = this.#unread;
       this.#unread = false;
       return { ...lost, unread };
@@ -392,7 +368,7 @@ class SegmentStore implements BlockStore {
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
-    await this.#compaction.stop().catch(() => {});
+    await this.#compaction.stop();
     await this.#counting;
     await this.#gate.changesDone();
     await this.#checkpointing;

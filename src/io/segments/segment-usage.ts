@@ -6,28 +6,12 @@ export class SegmentUsage {
   readonly #live = new Map<number, number>();
   /** End of the last record in each segment that has been live. Dead records do not lower it. */
   readonly #ends = new Map<number, number>();
-  #liveBytes = 0;
-  #blocks = 0;
-  #storedBytes = 0;
-  #complete = false;
-
-  /** True once all entries of the start are counted. */
-  get complete(): boolean {
-    return this.#complete;
-  }
-
-  get blocks(): number {
-    return this.#blocks;
-  }
-
+  liveBytes = 0;
+  blocks = 0;
   /** Bytes of the content of all blocks. */
-  get storedBytes(): number {
-    return this.#storedBytes;
-  }
-
-  get liveBytes(): number {
-    return this.#liveBytes;
-  }
+  storedBytes = 0;
+  /** True once all entries of the start are counted. */
+  complete = false;
 
   live(segment: number): number {
     return this.#live.get(segment) ?? 0;
@@ -60,7 +44,7 @@ export class SegmentUsage {
         counted++;
         if (counted % PAUSE_ENTRIES === 0) await pause(counted);
       }
-      this.#complete = true;
+      this.complete = true;
     };
     return { done: rest().finally(() => entries.return()) };
   }
@@ -71,8 +55,8 @@ export class SegmentUsage {
   }
 
   #count(entry: IndexEntry, sign: 1 | -1): void {
-    this.#blocks += sign;
-    this.#storedBytes += sign * entry.length;
+    this.blocks += sign;
+    this.storedBytes += sign * entry.length;
     if (sign > 0) {
       const end = entry.offset + RECORD_HEADER_BYTES + storedLength(entry);
       this.#ends.set(entry.segment, Math.max(this.#ends.get(entry.segment) ?? 0, end));
@@ -83,7 +67,7 @@ export class SegmentUsage {
 
   #add(segment: number, bytes: number): void {
     this.#live.set(segment, (this.#live.get(segment) ?? 0) + bytes);
-    this.#liveBytes += bytes;
+    this.liveBytes += bytes;
   }
 }
 

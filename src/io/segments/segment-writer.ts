@@ -29,8 +29,6 @@ export interface SegmentWriterOptions {
   readonly padsRecords: () => boolean;
 }
 
-/** A block as it lies in a segment. */
-
 /** A record that was written to its file. It may not be synced yet. */
 export interface WrittenRecord extends RecordPosition {
   /** Behind its padding. */

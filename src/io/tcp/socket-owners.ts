@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { isIPv4, type Socket } from 'node:net';
 import { endianness } from 'node:os';
-import { unlessCode } from '../os/system-errors.ts';
+import { sharedCalls } from '../../base/async.ts';
+import { ifGone, unlessCode } from '../os/system-errors.ts';
 
 /**
  * Finds the user behind a TCP connection from this machine. The kernel lists each socket of the
@@ -27,8 +28,9 @@ type Rows = ReadonlyMap<string, number | undefined>;
 
 export class SocketOwners {
   readonly #read: (file: string) => Promise<string>;
-  readonly #v4 = new SharedReads(() => this.#rowsOf('/proc/net/tcp'));
-  readonly #v6 = new SharedReads(() => this.#rowsOf('/proc/net/tcp6'));
+  /** A read that began earlier could show an earlier socket with the same ends. */
+  readonly #v4 = sharedCalls(() => this.#rowsOf('/proc/net/tcp'));
+  readonly #v6 = sharedCalls(() => this.#rowsOf('/proc/net/tcp6'));
   /** A user namespace shows every user without a number in it as this one. */
   #unmappedUid: { readonly uid: number | undefined } | undefined;
 
@@ -54,7 +56,7 @@ export class SocketOwners {
     ];
     for (let look = 0; look < LOOKS_MAX; look++) {
       for (const [table, key] of places) {
-        const rows = await table.next();
+        const rows = await table();
         if (rows.has(key)) return await this.#ifMapped(rows.get(key));
       }
     }
@@ -62,11 +64,8 @@ export class SocketOwners {
   }
 
   async #rowsOf(file: string): Promise<Rows> {
-    const text = await this.#read(file).catch((error: unknown) => {
-      // A kernel without IPv6.
-      if (file.endsWith('6') && isMissing(error)) return '';
-      throw error;
-    });
+    // A kernel without IPv6 lacks that table.
+    const text = await (file.endsWith('6') ? this.#read(file).catch(ifGone('')) : this.#read(file));
     const rows = new Map<string, number | undefined>();
     for (const [, ends = '', owner] of text.matchAll(OPEN_ROW)) {
       const uid = Number(owner);
@@ -87,34 +86,6 @@ export class SocketOwners {
     return Number(await this.#read('/proc/sys/kernel/overflowuid'));
   }
 }
-
-/**
- * Runs one read at a time. Callers share a read, but only one that begins after their call: an
- * earlier one could show an earlier socket with the same ends.
- */
-class SharedReads {
-  readonly #read: () => Promise<Rows>;
-  #running: Promise<unknown> = Promise.resolve();
-  #waiting: Promise<Rows> | undefined;
-
-  constructor(read: () => Promise<Rows>) {
-    this.#read = read;
-  }
-
-  next(): Promise<Rows> {
-    if (this.#waiting !== undefined) return this.#waiting;
-    const rows = this.#running.then(() => {
-      this.#waiting = undefined;
-      return this.#read();
-    });
-    this.#waiting = rows;
-    const forget = (): void => undefined;
-    this.#running = rows.then(forget, forget);
-    return rows;
-  }
-}
-
-const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
 
 /** The 16 bytes of an address. One of IPv4 is mapped. */
 function bytesOf(address: string): Buffer {
