@@ -251,8 +251,9 @@ export class VirtualNodes {
    */
   #wakeIfMachinesChanged(): void {
     const machines = new Set<string>();
-    for (const node of this.virtualNodes)
+    for (const node of this.virtualNodes) {
       for (const member of node.segment.members) machines.add(member.nodeId);
+    }
     if (machines.size === this.#machines.size && [...machines].every((m) => this.#machines.has(m))) return;
     this.#machines = machines;
     this.virtualNodes.forEach((node, i) => {

@@ -31,9 +31,9 @@ export class MetricsServer {
     this.#logger = logger;
     this.#server = createServer((request, response) => {
       const [path = '', query] = (request.url ?? '').split('?');
-      if (path !== '/metrics' && path !== '/healthz')
+      if (path !== '/metrics' && path !== '/healthz') {
         send(response, 404, 'there are only /metrics and /healthz\n');
-      else if (request.method !== 'GET' && request.method !== 'HEAD') send(response, 405, 'only GET\n');
+      } else if (request.method !== 'GET' && request.method !== 'HEAD') send(response, 405, 'only GET\n');
       else {
         const answer =
           path === '/metrics' ? this.#metrics(response) : this.#health(response, query === 'serving');

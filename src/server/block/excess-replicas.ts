@@ -272,8 +272,9 @@ export class ExcessReplicas extends Chore {
     const reply = await this.#peers.call(member, { $case: 'confirm', value });
     // Another node may have taken over the address. Its answer does not count.
     const isOwner = this.#c.pool.nodeAt(member.address) === member.nodeId;
-    if (reply?.$case !== 'confirm' || !isOwner || reply.value.confirmed.length !== entries.length)
+    if (reply?.$case !== 'confirm' || !isOwner || reply.value.confirmed.length !== entries.length) {
       return new Set();
+    }
     return new Set(entries.filter((_, i) => reply.value.confirmed[i]).map(({ id }) => id));
   }
 }

@@ -327,8 +327,9 @@ export class Repair extends Chore {
     const asked = new Map<string, { readonly member: Member; readonly ids: BlockId[] }>();
     for (const { id, owners } of blocks) {
       for (const member of owners) {
-        if (member.nodeId !== nodeId)
+        if (member.nodeId !== nodeId) {
           getOrInsert(asked, member.nodeId, () => ({ member, ids: [] })).ids.push(id);
+        }
       }
     }
     const presence = new Map<string, Presence>();

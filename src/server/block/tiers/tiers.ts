@@ -168,8 +168,9 @@ export class Tiers {
   async replaced(ids: readonly BlockId[]): Promise<ReadonlySet<BlockId>> {
     const { view, rows, forms } = this.#parts;
     const { active } = view;
-    if (active === undefined || (active.bucket && forms.bucket(active.bucket).marker.refusal))
+    if (active === undefined || (active.bucket && forms.bucket(active.bucket).marker.refusal)) {
       return new Set();
+    }
     const found = await Promise.all(ids.map((id) => rows.read(id))).catch(() => []);
     return new Set(ids.filter((id, at) => found[at]?.replacesCopies && !forms.suspects.has(id)));
   }
