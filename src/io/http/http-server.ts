@@ -28,6 +28,9 @@ import {
 import type { UserGate } from '../tcp/user-gate.ts';
 import { splitAddress } from './split-address.ts';
 
+/** The reason of each request's signal. A new one would cost every request a stack trace. */
+const REQUEST_ENDED = new DOMException('This operation was aborted', 'AbortError');
+
 export interface HttpStats {
   /** Requests by method and status. */
   readonly requests: ReturnType<RequestStats['snapshot']>;
@@ -180,7 +183,7 @@ export class HttpServer {
     { handle, forEverybody = false }: HttpRoute,
   ): Promise<HttpReply> {
     const gone = new AbortController();
-    reply.raw.once('close', () => gone.abort());
+    reply.raw.once('close', () => gone.abort(REQUEST_ENDED));
     // With this listener, Node leaves an idle socket open. A complete request waits for the server.
     const idle = (): void => {
       const { complete, socket } = request.raw;

@@ -1,7 +1,6 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import { Sha256 } from '@aws-sdk/checksums/sha';
 import { getCanonicalHeaders, getSigningKey } from '@smithy/signature-v4';
-import { toHex } from '../../../base/bytes.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import { encodeName } from '../../http/path.ts';
 import type { S3Access, S3Keys } from '../access.ts';
@@ -74,10 +73,9 @@ async function signerWith(
   const [day = '', region = '', service = ''] = claim.scope.split('/');
   const credentials = { accessKeyId: claim.accessKey, secretAccessKey };
   const key = await getSigningKey(Sha256, credentials, day, region, service);
-  return async (kind, ...lines) => {
-    const hmac = new Sha256(key);
-    hmac.update(new TextEncoder().encode([kind, claim.date, claim.scope, ...lines].join('\n')));
-    return toHex(await hmac.digest());
+  return (kind, ...lines) => {
+    const text = [kind, claim.date, claim.scope, ...lines].join('\n');
+    return Promise.resolve(createHmac('sha256', key).update(text).digest('hex'));
   };
 }
 
