@@ -50,6 +50,11 @@ export interface FileWrite {
   readonly content: WholeContent;
   readonly oldMarks?: Marks | undefined;
   readonly newMarks: Marks;
+  /**
+   * A linkable file of the caller, whose content is committed. It is the new file, so `content` and
+   * `newMarks` do not count. With `old`, it needs `inherited`.
+   */
+  readonly unnamed?: Ino | undefined;
   /** The traits of `old`. A new file with them takes the name, so readers keep the old content. */
   readonly inherited?: Traits;
   /** A content record among them is bound to the new content. That needs level 7. */

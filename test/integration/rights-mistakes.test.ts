@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
-import { FsError } from '../../src/base/errno.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { Files } from '../../src/client/files/files.ts';
 import { asPerson } from '../../src/client/files/person/as-person.ts';
+import { WholeFile } from '../../src/client/files/whole-file.ts';
 import { Vfs } from '../../src/client/vfs/vfs.ts';
 import { W_OK, X_OK } from '../../src/core/access/permission.ts';
 import { identityOf } from '../../src/core/access/person.ts';
@@ -94,10 +94,11 @@ async function trial(kernel: Kernel, seed: number, only = /./): Promise<void> {
 type Mock = TestContext['mock'];
 
 const { permits } = Rights.prototype;
-const { tmpfile } = Vfs.prototype;
+const { tmpfile, transact } = Vfs.prototype;
+const { replace } = WholeFile.prototype;
 const { ofLink } = GatewayContext.prototype;
 
-const withFileMode = (mock: Mock, change: (mode: number) => number): unknown =>
+const withFileMode = (mock: Mock, change: (mode: number) => number): void => {
   mock.method(
     Vfs.prototype,
     'tmpfile',
@@ -105,6 +106,17 @@ const withFileMode = (mock: Mock, change: (mode: number) => number): unknown =>
       return tmpfile.call(this, ctx, parent, change(mode), flags);
     },
   );
+  mock.method(
+    Vfs.prototype,
+    'transact',
+    function (this: Vfs, ...[ctx, expected, changes]: Parameters<typeof transact>) {
+      const changed = changes.map((each) =>
+        each.type === 'write' ? { ...each, newMarks: { mode: change(each.newMarks.mode) } } : each,
+      );
+      return transact.call(this, ctx, expected, changed);
+    },
+  );
+};
 
 /** Each with the doors that show it, and with what the trial must say. */
 const MISTAKES: Readonly<Record<string, readonly [RegExp, RegExp, (mock: Mock) => unknown]>> = {
@@ -160,7 +172,14 @@ const MISTAKES: Readonly<Record<string, readonly [RegExp, RegExp, (mock: Mock) =
   'other hard links keep the old content': [
     /HTTP/,
     /write .*: it leaves/,
-    (mock) => mock.method(Vfs.prototype, 'writeOver', () => Promise.reject(new FsError('EOPNOTSUPP'))),
+    (mock) =>
+      mock.method(
+        WholeFile.prototype,
+        'replace',
+        function (this: WholeFile, ...[entry, old, isChecked]: Parameters<typeof replace>) {
+          return replace.call(this, entry, { ...old, nlink: 1 }, isChecked);
+        },
+      ),
   ],
   'the umask cuts a default access list': [
     /HTTP/,

@@ -6,9 +6,9 @@ export const SYMLINKS_FOLLOWED_MAX = 40;
 export const STREAM_READ_BYTES = 1 * MIB;
 /** A file of this size is held in memory, and stored in one commit. A pack can take it. */
 export const SMALL_FILE_BYTES_MAX = PACKED_FILE_BYTES_MAX;
-/** Extended attributes in that commit. With more, other files would find no room in it. */
-export const SMALL_FILE_XATTRS_MAX = 64;
-export const SMALL_FILE_XATTR_BYTES_MAX = 64 * KIB;
+/** Extended attributes in the commit that names a file. More would fill it. */
+export const WHOLE_FILE_XATTRS_MAX = 64;
+export const WHOLE_FILE_XATTR_BYTES_MAX = 64 * KIB;
 /** Small files that are written or removed at the same time. They fill two shared commits. */
 export const WRITES_IN_FLIGHT_MAX = 128;
 /** Entries that are removed at the same time, so that their commits share a sync. */

@@ -35,13 +35,15 @@ export interface NewContent {
    * unnamed file that has the content, if there is one.
    */
   readonly check?: ((old: Attr | undefined, successor?: Ino) => void | Promise<void>) | undefined;
+  /** The content is short, and on its way already. So `check` is not called before it is read. */
+  readonly checksLate?: boolean | undefined;
   /** Whether `check` needs a successor before this file is replaced. */
   readonly needsSuccessor?: ((old: Attr) => boolean) | undefined;
   /** Called once, when the content is complete. An error that it throws leaves the old file. */
   readonly describe?: ((size: number) => Description | Promise<Description>) | undefined;
   /**
    * Called with the complete file, before `describe`. It may write more. With it, also small
-   * content takes several commits.
+   * content goes through an unnamed file.
    */
   readonly prepare?: ((file: OpenFile) => Promise<void>) | undefined;
   /**

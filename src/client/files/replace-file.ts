@@ -13,11 +13,11 @@ import { type Description, type NewContent, type Replaced, rightsOfNew } from '.
 import { OpenFile } from './open-file.ts';
 import { requireAccess } from './person/tree-rights.ts';
 import { type Entry, lookupName, resolve } from './resolve.ts';
-import { SmallFile } from './small-file.ts';
 import { Successor } from './successor.ts';
 import { modeOfCopy } from './traits.ts';
 import type { Tree } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
+import { WholeFile } from './whole-file.ts';
 
 export type { NewContent, Replaced } from './new-content.ts';
 
@@ -61,7 +61,7 @@ export async function replaceFile(
   }
   // These checks save the upload. They are made again at the end.
   await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
-  await options.check?.(old);
+  if (options.checksLate !== true) await options.check?.(old);
   if (options.prepare !== undefined || options.predecessor !== undefined) {
     return await storeUnnamed(tree, entry, old, options);
   }
@@ -70,7 +70,7 @@ export async function replaceFile(
     const bytes = await body.readSmall(signal);
     if (bytes === undefined) return await storeUnnamed(tree, entry, old, { ...options, content: body });
     const described = (await options.describe?.(bytes.length)) ?? {};
-    const small = new SmallFile(tree, bytes, options, described);
+    const small = new WholeFile(tree, bytes, options, described);
     return (
       (await putInPlace(tree, entry, options, small)) ??
       (await storeUnnamed(tree, entry, old, { ...options, content: body, describe: () => described }))
@@ -92,6 +92,15 @@ async function storeUnnamed(
   let lookups = 1;
   try {
     await fill(file, options);
+    const described = (await options.describe?.((await file.attributes()).size)) ?? {};
+    const { xattrs, attributes } = file.chosen;
+    const isPlain = xattrs.size === 0 && Object.keys(attributes).length === 0;
+    if (isPlain && isNameable && options.predecessor === undefined) {
+      const whole = new WholeFile(tree, file.ino, { ...options, caller }, described);
+      const named = await putInPlace(tree, entry, options, whole);
+      if (named !== undefined) return named;
+    }
+    await setDescription(file, described);
     const successor = new Successor({ tree, ctx: { caller } }, file, await file.attributes(), isNameable);
     const replaced = defined(await putInPlace(tree, entry, options, successor), 'a named file');
     if (replaced.attr.ino === file.ino) lookups++;
@@ -137,11 +146,10 @@ async function atPlace<T>(
   }
 }
 
-async function fill(file: OpenFile, { content, prepare, describe, signal }: NewContent): Promise<void> {
+async function fill(file: OpenFile, { content, prepare, signal }: NewContent): Promise<void> {
   try {
     await receive(file, content, signal);
     await prepare?.(file);
-    if (describe !== undefined) await setDescription(file, await describe((await file.attributes()).size));
     // A failed write-back may have dropped data. The link would not report that.
     await file.sync();
   } catch (thrown) {
@@ -166,23 +174,20 @@ async function receive(
   }
 }
 
+/** All content of `file` must be committed, so that its data version is final. */
 async function setDescription(file: OpenFile, { xattrs = [], attributes }: Description): Promise<void> {
-  const bound = async (record: Uint8Array): Promise<Uint8Array> => {
-    // The version of the content is final only when all of it is written.
-    await file.sync();
-    return boundRecord(record, await file.attributes());
-  };
+  const written = await file.attributes();
   await Promise.all(
-    xattrs.map(async ({ name, value }) => {
-      await file.setXattr(name, isContentRecord(name) ? await bound(value) : value);
-    }),
+    xattrs.map(({ name, value }) =>
+      file.setXattr(name, isContentRecord(name) ? boundRecord(value, written) : value),
+    ),
   );
   if (attributes !== undefined) await file.setAttributes(attributes);
 }
 
 /** Complete content that can take a name. Undefined: it cannot, and nothing has changed. */
 interface Complete {
-  readonly ino?: Ino;
+  readonly ino: Ino | undefined;
   create(entry: Entry, predecessor: NewContent['predecessor']): Promise<Attr | undefined>;
   replace(entry: Entry, old: Attr, isChecked: boolean): Promise<Attr | undefined>;
 }

@@ -9,6 +9,7 @@ import { MIB } from '../../../src/base/limits.ts';
 import { makeTargetDirectory } from '../../../src/cli/commands/files/cluster-files.ts';
 import { Files, VersionMismatch } from '../../../src/client/files/files.ts';
 import { SMALL_FILE_BYTES_MAX } from '../../../src/client/files/limits.ts';
+import type { OpenFile } from '../../../src/client/files/open-file.ts';
 import { asPerson } from '../../../src/client/files/person/as-person.ts';
 import type { Tree } from '../../../src/client/files/tree.ts';
 import { identityOf } from '../../../src/core/access/person.ts';
@@ -152,12 +153,14 @@ describe('new content', () => {
     assert.equal((await traits('/docs/busy'))[0], '5:8 600');
   });
 
-  for (const [method, content] of [
-    ['transact', 'new'],
-    ['linkOver', LARGE],
-  ] as const) {
-    it(`gets a chmod in the moment before its commit by ${method}`, async (t) => {
-      const path = `/docs/late-${method}`;
+  const lateWrites = [
+    ['small', 'transact', 'new', {}],
+    ['large', 'transact', LARGE, {}],
+    ['prepared', 'linkOver', 'new', { prepare: (file: OpenFile) => file.truncate(1) }],
+  ] as const;
+  for (const [kind, method, content, options] of lateWrites) {
+    it(`gets a chmod in the moment before its commit: ${kind}`, async (t) => {
+      const path = `/docs/late-${kind}`;
       await files.write(path, 'old');
       const { vfs } = fixture.http.other;
       const commit = vfs[method].bind(vfs) as (...args: unknown[]) => Promise<never>;
@@ -165,8 +168,28 @@ describe('new content', () => {
         await files.setAttributes(path, { mode: 0o600 });
         return await commit(...args);
       });
-      await files.write(path, content);
+      await files.write(path, content, options);
       assert.deepEqual(await traits(path), ['0:0 600']);
+    });
+  }
+
+  for (const [kind, Body, count] of [
+    ['small', 'new', 1],
+    ['large', LARGE, 3],
+  ] as const) {
+    it(`of a ${kind} object has its ETag and its description after ${count} commits`, async (t) => {
+      const object = { Bucket, Key: `counted-${kind}` };
+      const commit = t.mock.method(fixture.http.own.meta, 'commit');
+      for (const round of [1, 2]) {
+        await s3.putObject({ ...object, Body, ContentType: 'a/b', Metadata: { round: `${round}` } });
+        const { ETag, Metadata } = await s3.headObject(object);
+        const md5 = `"${createHash('md5').update(Body).digest('hex')}"`;
+        assert.deepEqual(
+          [commit.mock.callCount(), ETag, Metadata],
+          [round * count, md5, { round: `${round}` }],
+        );
+        await files.xattrs.set(`/docs/${object.Key}`, 'system.posix_acl_access', sharedWith(9));
+      }
     });
   }
 

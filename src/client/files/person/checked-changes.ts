@@ -1,4 +1,5 @@
 import { toBinary } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { S_IFDIR, S_IFREG, S_ISGID } from '../../../base/posix.ts';
 import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
@@ -18,6 +19,7 @@ export async function allowedChange(checks: Checks, change: FileChange): Promise
   const { entry } = change;
   if (change.type === 'write') {
     if (change.content.file !== undefined) await rights.access(change.content.file.ino, R_OK);
+    if (change.unnamed !== undefined) await checkUnnamed(checks, change.unnamed);
     return await (change.old ? allowedOver(rights, change, change.old) : allowedNew(checks, change));
   }
   if (change.type === 'remove') await rights.remove(entry);
@@ -30,10 +32,17 @@ export async function allowedChange(checks: Checks, change: FileChange): Promise
   return change;
 }
 
+async function checkUnnamed({ user, rights }: Checks, ino: Ino): Promise<void> {
+  const { nlink, uid } = await rights.access(ino, 0);
+  if (nlink > 0 || uid !== user.uid) throw new FsError('EPERM', 'it is no unnamed file of the caller');
+}
+
 async function allowedNew({ user, rights }: Checks, change: FileWrite): Promise<FileWrite> {
-  const { entry, newMarks, xattrs, attributes } = change;
+  const { entry, unnamed, newMarks, xattrs, attributes } = change;
   const mode = await rights.make(entry.parent, newMarks.mode);
-  const own = rightsOverNew(user, await rights.access(entry.parent, 0), S_IFREG);
+  const directory = await rights.access(entry.parent, 0);
+  const gid = unnamed === undefined ? groupIn(directory, user) : (await rights.access(unnamed, 0)).gid;
+  const own = rightsOverNew(user, { ...directory, gid }, S_IFREG);
   await checkNewXattrs(own, xattrs);
   // An access list could make the file executable with a group that she does not have.
   const setsList = xattrs?.some(({ name }) => !isUserXattr(name)) === true;
@@ -58,10 +67,12 @@ async function allowedOver(rights: Rights, change: FileWrite, old: Attr): Promis
 /** Stands for the inode that a change makes. */
 const NEW = 0 as Ino;
 
-/** The checks of an inode that she is making in `directory`. */
-function rightsOverNew(user: Identity, directory: Attr, type: number): Rights {
-  const gid = (directory.mode & S_ISGID) === 0 ? user.gid : directory.gid;
-  const attr = { ...directory, mode: type | 0o700, uid: user.uid, gid, hasAccessAcl: false };
+const groupIn = (directory: Attr, user: Identity): number =>
+  (directory.mode & S_ISGID) === 0 ? user.gid : directory.gid;
+
+/** The checks of an inode that she is making. It has the group of `like`. */
+function rightsOverNew(user: Identity, like: Attr, type: number): Rights {
+  const attr = { ...like, mode: type | 0o700, uid: user.uid, hasAccessAcl: false };
   const nothing = (): Promise<undefined> => Promise.resolve(undefined);
   return new Rights({ getattr: () => Promise.resolve(attr), lookup: nothing, accessList: nothing }, user);
 }

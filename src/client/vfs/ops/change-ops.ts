@@ -53,19 +53,22 @@ export function addChangeOps(ctx: VfsContext, ops: Op[], ready: ReadyChange): nu
 }
 
 function addNewFile(ctx: VfsContext, ops: Op[], change: FileWrite, extents: Extent[]): number {
-  const { entry, old, inherited, newMarks, xattrs, attributes } = change;
+  const { entry, old, inherited, unnamed, newMarks, xattrs, attributes } = change;
   if (old !== undefined) ops.push(op.unlink(entry.parent, entry.name));
   const at = ops.length;
-  const ino = RELATIVE_INO_MAX - at;
+  const ino = unnamed ?? RELATIVE_INO_MAX - at;
   const maker = inherited ? { ...ctx, caller: { uid: inherited.uid, gid: inherited.gid, pid: 0 } } : ctx;
-  ops.push(nodeOp(maker, { ...entry, mode: S_IFREG | (newMarks.mode & 0o7777) }));
+  const mode = S_IFREG | (newMarks.mode & 0o7777);
+  ops.push(
+    unnamed === undefined ? nodeOp(maker, { ...entry, mode }) : op.link(ino, entry.parent, entry.name),
+  );
   if (extents.length > 0) ops.push(writeOp(ino, extents, false));
   if (inherited !== undefined) addInherited(ops, ino, inherited);
   addXattrs(ops, ino, xattrs, true);
   // A further chmod would undo the umask or the default access list.
   const { atime } = newMarks;
   // The directory may have given the file another group and another mode.
-  const rights = inherited && { gid: inherited.gid, mode: inherited.mode };
+  const rights = inherited && { uid: inherited.uid, gid: inherited.gid, mode: inherited.mode };
   addAttributes(ctx, ops, ino, { ...rights, ...(atime && { atime }), ...attributes });
   return at;
 }

@@ -7,7 +7,7 @@ import type { Call } from './call.ts';
 import { entryOf, type Resource } from './resource.ts';
 
 export interface Save
-  extends Pick<NewContent, 'content' | 'sourceMode' | 'predecessor' | 'prepare' | 'describe'> {
+  extends Pick<NewContent, 'content' | 'sourceMode' | 'predecessor' | 'prepare' | 'describe' | 'checksLate'> {
   /**
    * Throws if the request may not replace the file as it is now. It is called before the content
    * is read, and again before the commit.

@@ -11,13 +11,17 @@ import { writeFileAt } from '../../../../src/client/files/replace-file.ts';
 import { treePath } from '../../../../src/client/files/tree-path.ts';
 import { VFS_BODY_BYTES_MAX, VFS_GATHER_WAIT_MS } from '../../../../src/client/vfs/limits.ts';
 import { identityOf } from '../../../../src/core/access/person.ts';
+import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { entriesNamedBy } from '../../../../src/core/namespace/operations.ts';
+import { CONTENT_RECORD } from '../../../../src/core/namespace/paths/content-record.ts';
 import { QuotaKind } from '../../../../src/gen/ringfs/v1/usage.ts';
 import type { CommitOptions } from '../../../../src/ports/meta-service.ts';
 import type { FileChange } from '../../../../src/ports/whole-files.ts';
 import { ALICE, BOB, PERSON } from '../../../support/meta/homes-scene.ts';
+import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
 import { bytes, Cluster, ROOT, text } from '../../../support/mount/vfs-fixture.ts';
+import * as op from '../../../support/namespace/namespace-ops.ts';
 
 type Client = Pick<SceneMount, 'vfs'> & { readonly meta: Pick<SceneMount['meta'], 'commit'> };
 
@@ -63,8 +67,7 @@ function withClient(test: (client: SceneMount, scene: MountScene) => Promise<voi
   return MountScene.run(async (scene) => test(await scene.mount('client', { worksAhead: false }), scene));
 }
 
-function inMemory() {
-  const cluster = new Cluster();
+function inMemory(cluster = new Cluster()) {
   const mount = cluster.mount();
   const tree = { meta: mount.meta, files: mount.vfs };
   return { ...mount, cluster, tree, files: new Files(tree, ROOT.caller) };
@@ -88,6 +91,20 @@ describe('a small file', () => {
     await files.write('file', 'three');
     assert.deepEqual([commits.length, await files.readText('link')], [4, 'three']);
   });
+
+  for (const level of [LEVEL.boundRecords - 1, LEVEL.boundRecords]) {
+    it(`gets a record of its own content at level ${level}`, async () => {
+      const { tree, files } = inMemory(new Cluster(sharedMemoryMeta({ level })));
+      const xattrs = [{ name: bytes(CONTENT_RECORD), value: bytes('{"etag":"e"}') }];
+      const options = { content: [bytes('x')], caller: ROOT.caller, describe: () => ({ xattrs }) };
+      for (const step of ['new', 'replaced', 'linked']) {
+        if (step === 'linked') await files.link('file', 'link');
+        const { attr } = await writeFileAt(tree, treePath('file'), options);
+        const record = JSON.parse(text((await files.xattrs.get('file', CONTENT_RECORD))!));
+        assert.deepEqual(record, { etag: 'e', ino: attr.ino, version: attr.dataVersion }, step);
+      }
+    });
+  }
 
   it('is streamed while other bodies fill the memory, and gives its own back', async () => {
     const client = inMemory();
@@ -151,6 +168,27 @@ describe('concurrent changes', () => {
       assert.equal(meta.stats().cacheMisses, before);
       assert.ok(commits.length <= (16 * 5) / 4, `${commits.length} commits`);
       assert.equal((await files.stat('/a/b')).size, 33);
+    }));
+
+  it('hide from a walk what they may change', () =>
+    withClient(async ({ files, meta, vfs }) => {
+      for (const path of ['/a/busy', '/a/closing', '/a/gone']) await files.mkdir(path, { parents: true });
+      const inoOf = async (path: string): Promise<Ino> => (await files.stat(path)).ino as Ino;
+      const [a, busy, closing] = [await inoOf('/a'), await inoOf('/a/busy'), await inoOf('/a/closing')];
+      const commits = [
+        op.makeNode(busy, 'new', 0o100644),
+        op.setAttr(closing, { mode: 0 }),
+        op.rmdir(a, 'gone'),
+      ].map((each) => meta.commit([each]));
+      const known = (parent: Ino, name: string): boolean =>
+        meta.besideCommits.lookup(parent, bytes(name)) !== undefined;
+      assert.deepEqual([known(a, 'busy'), known(busy, 'other')], [true, true]);
+      assert.deepEqual(
+        [known(busy, 'new'), known(a, 'closing'), known(closing, 'x'), known(a, 'gone')],
+        [false, false, false, false],
+      );
+      await Promise.all(commits);
+      assert.equal((await vfs.getattr(ROOT, busy)).size, 1);
     }));
 
   it('share a pack, and each reads its own bytes', async () => {

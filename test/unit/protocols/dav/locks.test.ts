@@ -57,12 +57,12 @@ describe('locks of WebDAV', () => {
   it('are on the new file before it has its name', async (t) => {
     const token = await site.alice.lock('a');
     const { vfs } = site.gateway.own;
-    const linkOver = vfs.linkOver.bind(vfs);
+    const transact = vfs.transact.bind(vfs);
     let seen: boolean[] = [];
-    t.mock.method(vfs, 'linkOver', async (...args: Parameters<typeof linkOver>) => {
-      const attr = await linkOver(...args);
+    t.mock.method(vfs, 'transact', async (...args: Parameters<typeof transact>) => {
+      const attrs = await transact(...args);
       seen = await refused('/a');
-      return attr;
+      return attrs;
     });
     assert.deepEqual([await site.alice.put('a', 'x', submit(token)), seen], [204, [true, true]]);
   });

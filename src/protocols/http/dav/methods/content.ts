@@ -3,6 +3,7 @@ import type { Ino } from '../../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
+import { SMALL_FILE_BYTES_MAX } from '../../../../client/files/limits.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import type { Description } from '../../../../client/files/new-content.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
@@ -65,6 +66,8 @@ export async function put(call: Call): Promise<HttpReply> {
   const { attr, created } = await save(call, resource, {
     content,
     describe,
+    // Each check of an existing file asks the cluster for its locks.
+    checksLate: headers['expect'] === undefined && Number(headers['content-length']) <= SMALL_FILE_BYTES_MAX,
     check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
   });
   const accepted = modified === undefined ? {} : { 'x-oc-mtime': 'accepted' };
