@@ -75,7 +75,7 @@ const U32 = 0x1_0000_0000;
 export function putU64(out: Uint8Array, at: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'a number in a key is a safe unsigned integer');
   putU32(out, at, Math.floor(value / U32));
-  putU32(out, at + 4, value % U32);
+  putU32(out, at + 4, value >>> 0);
 }
 
 export function putU32(out: Uint8Array, at: number, value: number): void {

@@ -41,7 +41,6 @@ import {
   CLUSTER,
   COUNTERS,
   DENTRY,
-  decodePlainDentry,
   LOCK,
   ORPHAN,
   SESSION,
@@ -136,7 +135,7 @@ async function listEntries(
 ): Promise<DirEntry[]> {
   const entries: DirEntry[] = [];
   for await (const [key, value] of source.scan({ ...dentryRange(ino, after), limit })) {
-    const dentry = decodePlainDentry(value);
+    const dentry = DENTRY.decode(value);
     const { ino: target, type } = dentry;
     entries.push({ name: nameOfKey(key), ino: target, type, attr: undefined, since: dentry.since });
   }

@@ -20,6 +20,12 @@ export interface BlockingStore {
   getSync(key: Uint8Array): Uint8Array | undefined;
 }
 
+/**
+ * Rows of one generation. The garbage collector visits each cached row again and again. With more
+ * short rows, that costs more than to read them from the store.
+ */
+export const GENERATION_ROWS_MAX = 4096;
+
 /** The value of an entry before a write. */
 interface Undo extends RowValue {
   readonly entry: RowEntry;
@@ -42,7 +48,7 @@ interface Undo extends RowValue {
  * taken batch are never evicted. Older ones may be evicted, and are then read from the store again.
  *
  * Eviction is by generations. A row is evicted if it is not used while other rows of half the size
- * limit are used.
+ * limit are used, or GENERATION_ROWS_MAX other rows.
  */
 export class RowView implements Rows {
   readonly #bytesMax: number;
@@ -230,7 +236,7 @@ export class RowView implements Rows {
       this.#youngBytes += entry.cost;
     }
     this.#dirty.length = 0;
-    if (this.#youngBytes > this.#bytesMax / 2) this.#rotate();
+    if (this.#youngBytes > this.#bytesMax / 2 || this.#young.size > GENERATION_ROWS_MAX) this.#rotate();
     return writes;
   }
 

@@ -62,9 +62,9 @@ class SaturatingReader extends BinaryReader {
   }
 }
 
-function decodeRow<T>(message: Codec<T>, bytes: Uint8Array): T {
+function decodeRow<T>(message: Codec<T>, bytes: Uint8Array, reader = new BinaryReader(bytes)): T {
   try {
-    return message.decode(bytes);
+    return message.decode(reader);
   } catch {
     return message.decode(new SaturatingReader(bytes));
   }
@@ -91,6 +91,20 @@ export function bornOfStamped(bytes: Uint8Array): number {
   return Number(reader.uint64());
 }
 
+/** The stamp has the fields from this number on. All of them are varints. */
+const STAMP_FIELD_MIN = 100;
+
+/** The bytes of the stamp at the start of a row. The reader stays at the start. */
+function stampLength(reader: BinaryReader): number {
+  let length = 0;
+  while (length < reader.len && reader.uint32() >>> 3 >= STAMP_FIELD_MIN) {
+    reader.uint32();
+    length = reader.pos;
+  }
+  reader.pos = 0;
+  return length;
+}
+
 function stampedCodec<T extends object>(
   message: Codec<T>,
   addStamp: (value: T, stamp: Stamp) => Stamped<T> = Object.assign,
@@ -104,16 +118,17 @@ function stampedCodec<T extends object>(
       }, true);
     },
     decode(bytes) {
-      const value = decodeRow(message, bytes) as Stamped<T>;
-      return bytes[0] === STAMP_BYTE ? addStamp(value, Stamp.decode(bytes)) : value;
+      if (bytes[0] !== STAMP_BYTE) return decodeRow(message, bytes) as Stamped<T>;
+      // A decoder makes a view of each field that it passes over. So each gets only its own part.
+      const reader = new BinaryReader(bytes);
+      const stamp = Stamp.decode(reader, stampLength(reader));
+      return addStamp(decodeRow(message, bytes, reader), stamp);
     },
   };
 }
 
 export const ATTR: RowCodec<Stamped<Attr>> = stampedCodec(Attr, withStamp);
 export const DENTRY: RowCodec<Stamped<Dentry>> = stampedCodec(Dentry);
-/** Leaves the stamp out, which would take a second pass over the row. */
-export const decodePlainDentry = (bytes: Uint8Array): Dentry => decodeRow(Dentry, bytes);
 export const CHUNK: RowCodec<Stamped<Chunk>> = stampedCodec(Chunk);
 export const HISTORY: RowCodec<HistoryRow> = codec(HistoryRow);
 export const SNAPSHOT: RowCodec<Snapshot> = codec(Snapshot);

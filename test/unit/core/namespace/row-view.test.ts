@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RowView } from '../../../../src/core/namespace/row-view.ts';
+import { inodeKey } from '../../../../src/core/namespace/keys.ts';
+import { GENERATION_ROWS_MAX, RowView } from '../../../../src/core/namespace/row-view.ts';
 import { CHUNK, NONCE } from '../../../../src/core/namespace/rows.ts';
 import { RowNotLoaded } from '../../../../src/core/namespace/types.ts';
 
@@ -104,6 +105,19 @@ test('the row that was found last is gone after an eviction and after clear', ()
   view.get(key(1));
   view.clear();
   assert.throws(() => view.get(key(1)), RowNotLoaded);
+});
+
+test('the number of cached rows is bounded, and a row in use stays', () => {
+  const view = new RowView({ cacheBytesMax: Number.POSITIVE_INFINITY });
+  view.load(key(1), value(1));
+  for (let ino = 1; ino <= 4 * GENERATION_ROWS_MAX; ino++) {
+    view.put(inodeKey(ino), value(2));
+    if (ino % 1024 > 0) continue;
+    assert.deepEqual(view.get(key(1)), value(1));
+    view.takeWrites();
+    assert.deepEqual(view.missing([inodeKey(ino)]), [], 'the last batch may not be stored yet');
+  }
+  assert.ok(view.size <= 2 * (GENERATION_ROWS_MAX + 1), `${view.size} rows`);
 });
 
 test('a row that changes several times is written and encoded once', () => {

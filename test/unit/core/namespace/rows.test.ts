@@ -90,3 +90,11 @@ describe('stored rows', () => {
     assert.deepEqual(stored, { floor: 2, droppedBlocks: 2 ** 31 + 1, droppedBytes: HIGHEST, version: 3 });
   });
 });
+
+it('a stamp is read apart from the fields behind it', () => {
+  const stamp = { born: HIGHEST, kept: 2 ** 32, noted: 300, notedAttributes: true };
+  for (const ino of [0, 5]) {
+    const attr = { ...rows.ATTR.decode(new Uint8Array(0)), ino, hasXattrs: ino > 0, ...stamp };
+    assert.deepEqual(rows.ATTR.decode(rows.ATTR.encode(attr)), attr);
+  }
+});
