@@ -10,3 +10,10 @@ export function getOrInsert<K, V>(
   map.set(key, value);
   return value;
 }
+
+/** The items of each key, in their order. Node.js 20 has no Map.groupBy. */
+export function groupBy<K, T>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
+  const groups = new Map<K, T[]>();
+  for (const item of items) getOrInsert(groups, keyOf(item), () => []).push(item);
+  return groups;
+}

@@ -1,4 +1,5 @@
 import { COMMAND_BYTES_MAX } from '../../base/limits.ts';
+import { encode } from '../../core/encode.ts';
 import { extentsSentBy } from '../../core/namespace/operations.ts';
 import { isCostly } from '../../core/rules/commit.ts';
 import { COSTLY_OPS_PER_COMMIT_MAX, EXTENTS_PER_COMMIT_MAX } from '../../core/rules/limits.ts';
@@ -20,7 +21,7 @@ export const EMPTY_COMMIT: CommitSize = { ops: 0, bytes: 0, extents: 0, costly: 
 
 export const sizeOfOp = (op: Op): CommitSize => ({
   ops: 1,
-  bytes: Op.encode(op).finish().length,
+  bytes: encode(Op, op).length,
   extents: extentsSentBy(op).length,
   costly: Number(isCostly(op)),
 });

@@ -1,6 +1,8 @@
 import { FsError } from '../../base/errno.ts';
+import { groupBy } from '../../base/get-or-insert.ts';
 import type { Ino } from '../../base/ids.ts';
 import { permits, W_OK } from '../../core/access/permission.ts';
+import { inodeUsedBy } from '../../core/namespace/operations.ts';
 import { usersOf } from '../../core/rules/permissions/key-rights.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -68,7 +70,7 @@ export class VfsCore {
   #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
   changeCount = 0;
-  /** Called for each inode that a commit has changed. `before` is known if the inode is in use. */
+  /** Gets each inode that a commit has changed, with its operations. One in use has `before`. */
   onCommitted: (ops: readonly Op[], before: Attr | undefined, after: Attr) => void = () => undefined;
 
   constructor(components: VfsComponents, options: VfsOptions) {
@@ -160,12 +162,13 @@ export class VfsCore {
     const ok = await this.meta.commit(ops, request);
     request.applied?.(ok);
     this.changeCount++;
+    const opsByIno = groupBy(ops, inodeUsedBy);
     for (const { attr } of ok.touched) {
       if (attr === undefined) continue;
       if (attr.nlink === 0) this.opening.removed(attr.ino);
       const state = this.inodes.get(attr.ino);
       this.tenures.committed(attr);
-      this.onCommitted(ops, state?.attr, attr);
+      this.onCommitted(opsByIno.get(attr.ino) ?? [], state?.attr, attr);
       // `applied` has taken slices out of the overlay. Only the new attributes show their bytes.
       if (state && (request.applied !== undefined || !isAmbiguous(state, attr))) state.adopt(attr);
     }

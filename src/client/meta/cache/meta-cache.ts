@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { groupBy } from '../../../base/get-or-insert.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular, S_IFDIR } from '../../../base/posix.ts';
 import { RecentInodes } from '../../../base/recent-inodes.ts';
@@ -542,25 +543,41 @@ export class MetaCache {
     this.#displaceUnlinked();
     // They may be newer than this change, whose answer was overtaken.
     for (const attr of cached) if (attr !== undefined) this.#attrs.set(attr.ino, attr);
+    const entriesOf = editsByInode(edits?.entries, ({ parent }) => parent);
+    const contentOf = editsByInode(edits?.content, ({ ino }) => ino);
+    const xattrsOf = editsByInode(edits?.xattrs, ({ ino }) => ino);
     for (const [at, inode] of inodes.entries()) {
       const { attr } = inode;
       const { ino } = attr;
       const isNext = (cached[at]?.version ?? inode.previousVersion) === inode.previousVersion;
       assert(since !== 'delegated' || isCreated(inode) || isNext, 'a change is based on the cached version');
       const mayAdd = since === 'delegated' || (since !== undefined && this.#accepts(since, ino));
-      const isOwn = (edit: { readonly ino: number }): boolean => edit.ino === ino;
       const isKept = mayAdd || this.has(ino);
       if (isKept) this.#setIfNewer(attr);
       else this.#drops.add(ino);
       if (inode.removed) this.#unlinked.set(ino, ino);
-      if (isKept && attr.hasXattrs) this.#xattrs.apply(inode, cached[at], edits?.xattrs.filter(isOwn));
+      if (isKept && attr.hasXattrs) this.#xattrs.apply(inode, cached[at], xattrsOf(ino));
       if (isDirectory(attr) && inode.removed) this.#directories.drop(ino);
       else if (isDirectory(attr) && hasNewData(inode)) {
-        const entries = edits?.entries.filter(({ parent }) => parent === ino);
-        this.#directories.apply(inode, entries, mayAdd);
+        this.#directories.apply(inode, entriesOf(ino), mayAdd);
       } else if (isRegular(attr) && hasNewData(inode)) {
-        this.#chunks.apply(inode, edits?.content.filter(isOwn), mayAdd);
+        this.#chunks.apply(inode, contentOf(ino), mayAdd);
       }
     }
   }
+}
+
+/** More edits are grouped, so that the cost of a commit is linear in its files. */
+const SEARCHED_EDITS_MAX = 8;
+
+/** Finds the edits of an inode. They are undefined if `edits` is. */
+function editsByInode<Edit>(
+  edits: readonly Edit[] | undefined,
+  inoOf: (edit: Edit) => number,
+): (ino: number) => Edit[] | undefined {
+  if (edits === undefined || edits.length <= SEARCHED_EDITS_MAX) {
+    return (ino) => edits?.filter((edit) => inoOf(edit) === ino);
+  }
+  const groups = groupBy(edits, inoOf);
+  return (ino) => groups.get(ino) ?? [];
 }
