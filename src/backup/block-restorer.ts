@@ -81,11 +81,18 @@ export class BlockRestorer {
   readonly #trimmed = new Map<BlockId, Pick<Extent, 'blockId' | 'blockLength'>>();
   /** The extents whose commit will put them into a pack, with the paths of their files. */
   readonly #loose = new WeakMap<Extent, Uint8Array>();
+  /** The packs of a coming commit, by its first loose extent. */
+  readonly #packsAhead = new WeakMap<Extent, Promise<Packs>>();
+  /** The packs of the commit under way. The leader may ask for them again. */
+  #packs: readonly HashedBlock[] = [];
 
   constructor(components: BlockRestorerComponents) {
     this.#c = components;
     const { present: meta, uid } = components;
-    const putAgain = this.#put.bind(this);
+    const putAgain = (id: BlockId, extent: Extent): Promise<number> => {
+      const pack = this.#packs.find((each) => each.id === id);
+      return pack === undefined ? this.#put(id, extent) : this.#putPack(pack);
+    };
     this.#uploader = new BlockUploader({ meta, uid, inFlightMax: BLOCKS_IN_FLIGHT_MAX, putAgain });
   }
 
@@ -100,25 +107,52 @@ export class BlockRestorer {
     }
   }
 
-  async commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
-    const all = ops.flatMap(extentsSentBy);
-    const others = all.filter((extent) => !this.#loose.has(extent));
-    await this.#puts.finish();
-    const packs = await this.#packsOf(all.filter((extent) => this.#loose.has(extent)));
+  /** Begins to put the packs of the next commit, which will have the extents of `ops`. */
+  prepareCommit(ops: readonly Op[]): void {
     this.uncommittedBytes = 0;
-    const placed = ops.map((op) => this.#placed(op, packs));
-    const putPacks = (): Promise<void> => forEachLimited(packs.blocks, BLOCKS_IN_FLIGHT_MAX, this.#c.put);
-    return await this.#uploader.commit(placed, others, putPacks);
+    const loose = ops.flatMap(extentsSentBy).filter((extent) => this.#loose.has(extent));
+    if (loose.length === 0) return;
+    const packs = this.#putPacks(loose);
+    // The commit throws it.
+    packs.catch(() => undefined);
+    this.#packsAhead.set(loose[0]!, packs);
   }
 
-  async #packsOf(loose: readonly Extent[]): Promise<Packs> {
+  /** One commit at a time. If it has small files, `prepareCommit` must have got it. */
+  async commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
+    const all = ops.flatMap(extentsSentBy);
+    const first = all.find((extent) => this.#loose.has(extent));
+    const packs = first ? await defined(this.#packsAhead.get(first), 'the packs of a commit') : packsOf([]);
+    if (first) this.#packsAhead.delete(first);
+    await this.#puts.finish();
+    this.#packs = packs.blocks;
+    const placed = ops.map((op) => this.#placed(op, packs));
+    // A trimmed block is tracked under its name in the backup.
+    const tracked = placed
+      .flatMap(extentsSentBy)
+      .map((extent, at) => (this.#loose.has(all[at]!) ? extent : all[at]!));
+    return await this.#uploader.commit(placed, tracked);
+  }
+
+  async #putPacks(loose: readonly Extent[]): Promise<Packs> {
     const byBlock = extentsByBlock(loose);
     const found = await this.#c.repository.smallBlocks(byBlock.keys());
     const blocks: HashedBlock[] = [];
     for (const [id, [extent]] of byBlock) {
       blocks.push(await naming(this.#loose.get(extent!)!, this.#blockOf(extent!, found.get(id))));
     }
-    return packsOf(blocks);
+    const packs = packsOf(blocks);
+    await forEachLimited(packs.blocks, BLOCKS_IN_FLIGHT_MAX, async (pack) => {
+      await this.#uploader.track(pack.id, this.#putPack(pack));
+    });
+    return packs;
+  }
+
+  /** Resolves with the index that was known before. */
+  async #putPack(pack: HashedBlock): Promise<number> {
+    const uploadedAt = this.#c.present.seenIndex();
+    await this.#c.put(pack);
+    return uploadedAt;
   }
 
   /** The same operation with the blocks that the ring has. */

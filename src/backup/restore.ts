@@ -76,7 +76,10 @@ class Restore {
     this.#c = components;
     this.#entry = entry;
     this.#to = to;
-    this.#queue = new OpQueue((ops) => blocks.commit(ops));
+    this.#queue = new OpQueue((ops) => blocks.commit(ops), {
+      worksAhead: true,
+      onNext: (ops) => blocks.prepareCommit(ops),
+    });
     this.#restorer = new TreeRestorer({
       ...components,
       queue: this.#queue,
@@ -86,7 +89,16 @@ class Restore {
     this.#stagingName = fromBinary(`${STAGING_PREFIX}${id.slice(0, 12)}`);
   }
 
+  /** After a failure, no commit is under way. So another run finds all that this one has built. */
   async run(): Promise<BackupSums> {
+    try {
+      return await this.#run();
+    } finally {
+      await this.#queue.idle();
+    }
+  }
+
+  async #run(): Promise<BackupSums> {
     const { present, signal } = this.#c;
     const target = await this.findTarget();
     if ('directory' in target) await this.#into(target.directory, target.built);

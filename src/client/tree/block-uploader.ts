@@ -47,17 +47,12 @@ export class BlockUploader {
     return Math.min(this.#c.meta.seenIndex(), ...indexes);
   }
 
-  /** `extents` name the tracked blocks. `putOthers` puts all further ones, before each attempt. */
-  async commit(
-    ops: readonly Op[],
-    extents: readonly Extent[],
-    putOthers?: () => Promise<void>,
-  ): ReturnType<MetaService['commit']> {
+  /** `extents` name the tracked blocks. */
+  async commit(ops: readonly Op[], extents: readonly Extent[]): ReturnType<MetaService['commit']> {
     const { meta, uid, inFlightMax, putAgain, signal } = this.#c;
     const blocks = extentsByBlock(extents);
     for (let tries = 1; ; tries++) {
       const uploadedAt = await this.uploadedAt(blocks.keys());
-      await putOthers?.();
       signal?.throwIfAborted();
       try {
         return await meta.commit(ops, { uploadedAt, uid });

@@ -23,23 +23,31 @@ export interface NewInode {
 
 type Build = () => Op;
 
+export interface OpQueueOptions {
+  /** The caller fills the next commit while one is under way. */
+  readonly worksAhead?: boolean;
+  /** Hears of the next commit while the last one may be under way. Its inodes are not final. */
+  readonly onNext?: (ops: readonly Op[]) => void;
+}
+
 /**
  * Joins operations to large commits, in order. A caller must wait for each call before the next.
  * All calls throw what `MetaService.commit` throws. After a failure, no further commit is sent.
  */
 export class OpQueue {
   readonly #commit: MetaService['commit'];
-  readonly #worksAhead: boolean;
+  readonly #options: OpQueueOptions;
   #builds: Build[] = [];
+  /** The operations of `#builds` as they were added. */
+  readonly #drafts: Op[] = [];
   #made: NewInode[] = [];
   readonly #sequels: { readonly inode: NewInode; readonly build: (attr: Attr) => Op }[] = [];
   #used = EMPTY_COMMIT;
   #underway: Promise<void> = Promise.resolve();
 
-  /** With `worksAhead`, the caller fills the next commit while one is under way. */
-  constructor(commit: MetaService['commit'], { worksAhead = false } = {}) {
+  constructor(commit: MetaService['commit'], options: OpQueueOptions = {}) {
     this.#commit = commit;
-    this.#worksAhead = worksAhead;
+    this.#options = options;
   }
 
   /** `build` is called again, after the inodes of earlier commits have got their numbers. */
@@ -82,10 +90,11 @@ export class OpQueue {
   }
 
   #makeRoom(): Promise<void> {
-    return this.#worksAhead ? this.#send() : this.flush();
+    return this.#options.worksAhead === true ? this.#send() : this.flush();
   }
 
   async #send(): Promise<void> {
+    if (this.#drafts.length > 0) this.#options.onNext?.(this.#drafts.splice(0));
     await this.#underway;
     if (this.#builds.length === 0) return;
     const [ops, made] = [this.#builds.map((build) => build()), this.#made];
@@ -107,9 +116,11 @@ export class OpQueue {
 
   /** An empty queue takes every operation. */
   #tryAdd(build: Build): boolean {
-    const used = joinedSize(this.#used, sizeOfOp(build()));
+    const draft = build();
+    const used = joinedSize(this.#used, sizeOfOp(draft));
     if (this.#builds.length > 0 && !fitsCommit(used)) return false;
     this.#builds.push(build);
+    this.#drafts.push(draft);
     this.#used = used;
     return true;
   }

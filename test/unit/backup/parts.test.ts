@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
+import { deferred } from '../../../src/base/async.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Snapshot } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { BlockLost, type BlockRange } from '../../../src/ports/block-service.ts';
+import { BlocksMissing } from '../../../src/ports/meta-service.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
@@ -53,6 +55,30 @@ describe('the backup of a part of the tree', () => {
       [50_000, 50 * FILE_BYTES],
     );
     assert.ok(gets.mock.callCount() < 20, `${gets.mock.callCount()} requests`);
+  });
+
+  test('puts the next pack during a commit, and a collected pack again', async (backups, site, t) => {
+    await addPackedFiles(backups, 150);
+    const { backup } = await backups.create();
+    const puts: string[] = [];
+    const hasBothPacks = deferred();
+    const put = backups.restored.set.bind(backups.restored);
+    t.mock.method(backups.restored, 'set', (...[id, block]: Parameters<typeof put>) => {
+      if (block.data.length !== 50_000) puts.push(id);
+      if (puts.length === 2) hasBothPacks.resolve();
+      return put(id, block);
+    });
+    const commit = site.admin.commit.bind(site.admin);
+    let isRefused = false;
+    t.mock.method(site.admin, 'commit', async (...[ops, options]: Parameters<typeof commit>) => {
+      if (isRefused || puts.length === 0) return await commit(ops, options);
+      isRefused = true;
+      await hasBothPacks.promise;
+      throw new BlocksMissing(1);
+    });
+    await backups.restore(backup, '/copy');
+    assert.deepEqual(puts, [puts[0], puts[1], puts[0]]);
+    assert.deepEqual(await site.tree('/copy'), await site.tree('/src'));
   });
 
   test('loses one small file to a wrong bit, and is healed by the next one', async (backups, site) => {
