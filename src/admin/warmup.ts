@@ -1,11 +1,12 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { type ServedCache, servedMounts } from '../../mount/serving-process.ts';
-import { toHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
-import type { BlockId, Ino } from '../base/ids.ts';
+import type { Ino } from '../base/ids.ts';
 import { chunksOf } from '../client/tree/inode-rows.ts';
+import { nameOf } from '../content/extents.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import { NoServersError, type TreeClient } from '../library/tree-client.ts';
+import type { BlockName } from '../ports/block-service.ts';
 import { CliError } from '../text/cli-error.ts';
 import { formatBytes } from '../text/output.ts';
 import type { ProgressBar } from '../text/progress-bar.ts';
@@ -105,17 +106,17 @@ async function warm(
   files: readonly FoundFile[],
   onProgress: (bytes: number) => void,
 ): Promise<void> {
-  const seen = new Set<BlockId>();
-  const wanted: BlockId[] = [];
+  const seen = new Set<BlockName>();
+  const wanted: BlockName[] = [];
   const fetchWanted = async (): Promise<void> => {
     await Promise.all(wanted.splice(0).map((id) => blocks.get(id)));
     await leafCache?.flush();
   };
   let done = 0;
   for (const file of files) {
-    for await (const { blockId, offset } of extentsOf(meta, file)) {
-      const id = toHex(blockId) as BlockId;
-      if (blockId.length === 0 || seen.has(id)) continue;
+    for await (const extent of extentsOf(meta, file)) {
+      const [id, { offset }] = [nameOf(extent), extent];
+      if (id === undefined || seen.has(id)) continue;
       seen.add(id);
       wanted.push(id);
       if (wanted.length === BLOCKS_AT_A_TIME) await fetchWanted();

@@ -3,10 +3,11 @@ import type { BlockId } from '../base/ids.ts';
 import { PACKED_FILE_BYTES_MAX } from '../base/limits.ts';
 import { runsOf } from '../base/runs.ts';
 import type { SourceEntry } from '../client/tree/source-tree.ts';
-import { blockOf, fetchExtents } from '../content/extents.ts';
+import { blockOf, fetchExtents, nameOf } from '../content/extents.ts';
 import { extentsByBlock, rangeInBlock, UsedRanges, usesWholeBlock } from '../content/used-ranges.ts';
+import { storedRange } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
-import { BlockLost, type BlockReader } from '../ports/block-service.ts';
+import { BlockLost, type BlockName, type BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { BlockSender } from './block-sender.ts';
 import { BLOCKS_IN_FLIGHT_MAX, GAP_BYTES_MAX } from './limits.ts';
@@ -16,6 +17,8 @@ export interface OwnContentComponents {
   readonly repository: Repository;
   readonly sender: BlockSender;
   readonly blocks: BlockReader;
+  /** False: only sealed extents are copied. */
+  readonly trims: boolean;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -27,11 +30,13 @@ interface Copy {
 
 /** Neighbours in a pack. One request brings them into the cache of blocks. */
 interface Run {
-  readonly id: BlockId;
+  readonly id: BlockName;
   readonly offset: number;
   readonly length: number;
   cached?: Promise<void>;
 }
+
+const isJoined = ({ packable, sealed }: Extent): boolean => packable === true || sealed !== undefined;
 
 /** Undefined if the cluster has lost a block. */
 type Copying = Promise<Copy | undefined>;
@@ -42,6 +47,8 @@ type Copying = Promise<Copy | undefined>;
  *
  * So the packable extents of a chunk become one block, and a partly used block is trimmed. A copy
  * depends only on its file. A later run thus finds it in the place, whatever the other files do.
+ *
+ * Sealed extents become such a block in every backup. So a cluster of any level can restore it.
  */
 export class OwnContent {
   readonly #c: OwnContentComponents;
@@ -52,6 +59,8 @@ export class OwnContent {
   /** The search for a lost pack takes long, so it is not repeated for each file. */
   readonly #lost = new Set<BlockId>();
 
+  readonly #isCopied = ({ sealed }: Extent): boolean => this.#c.trims || sealed !== undefined;
+
   constructor(components: OwnContentComponents) {
     this.#c = components;
   }
@@ -61,9 +70,14 @@ export class OwnContent {
     const small = entries.filter(({ attr }) => attr !== undefined && attr.size <= PACKED_FILE_BYTES_MAX);
     const chunks = small.flatMap(({ firstChunk }) => firstChunk ?? []);
     for (let at = 1; at < chunks.length; at++) this.#next.set(chunks[at - 1]!, chunks[at]!);
-    for (const [id, extents] of extentsByBlock(chunks.flatMap(({ extents }) => extents))) {
-      for (const { items, ...range } of runsOf(extents, rangeInBlock, GAP_BYTES_MAX)) {
-        const run = { id, ...range };
+    const copied = chunks.flatMap(({ extents }) => extents).filter(this.#isCopied);
+    for (const extents of extentsByBlock(copied).values()) {
+      for (const { items, ...range } of runsOf(
+        extents,
+        (each) => rangeInBlock(storedRange(each)),
+        GAP_BYTES_MAX,
+      )) {
+        const run = { id: nameOf(items[0]!)!, ...range };
         for (const extent of items) this.#runs.set(extent, run);
       }
     }
@@ -84,7 +98,11 @@ export class OwnContent {
     for (const { block, places } of copies) {
       await this.#c.sender.made(block);
       const inCopy = { blockId: fromHex(block.id), blockLength: block.data.length, inline: EMPTY_BYTES };
-      for (const [extent, blockOffset] of places) moved.set(extent, { ...extent, ...inCopy, blockOffset });
+      for (const [extent, blockOffset] of places) {
+        // A restore joins packable blocks, which it cannot do with encrypted ones.
+        const opened = extent.sealed && { sealed: undefined, packable: undefined };
+        moved.set(extent, { ...extent, ...inCopy, ...opened, blockOffset });
+      }
     }
     return chunk.extents.map((extent) => moved.get(extent) ?? extent);
   }
@@ -92,8 +110,9 @@ export class OwnContent {
   #begin(chunk: Chunk): Copying[] {
     const begun = this.#ahead.get(chunk);
     if (begun !== undefined) return begun;
-    const packable = chunk.extents.filter((extent) => extent.packable === true);
-    const others = extentsByBlock(chunk.extents.filter((extent) => extent.packable !== true));
+    const copied = chunk.extents.filter(this.#isCopied);
+    const packable = copied.filter(isJoined);
+    const others = extentsByBlock(copied.filter((extent) => !isJoined(extent)));
     const copying = [...others.values()]
       .filter((each) => !usesWholeBlock(each))
       .map((each) => this.#trim(each));

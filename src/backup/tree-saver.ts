@@ -69,7 +69,7 @@ export class TreeSaver {
 
   constructor(components: TreeSaverComponents) {
     this.#c = components;
-    this.#own = components.trims ? new OwnContent(components) : undefined;
+    this.#own = components.trims || components.blocks.sealing ? new OwnContent(components) : undefined;
     const onPage = (entries: readonly SourceEntry[]): void => this.#own?.expect(entries);
     this.#source = sourceTree(components.tree, 'copy', { signal: components.signal, onPage });
   }

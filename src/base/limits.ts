@@ -29,6 +29,8 @@ export const BLOCK_SIZE_BYTES_MAX = 4 * MIB;
  * needs one round trip and no block. Each metadata server has a copy of it.
  */
 export const INLINE_BYTES_MAX = 32 * KIB;
+/** A sealed piece is so much longer than its content. */
+export const SEAL_BYTES = 33;
 /**
  * New files of these sizes share blocks, which are called packs. A smaller file costs less inline.
  * A larger one pays for a block of its own, which equal files can share.
@@ -40,6 +42,8 @@ export const FILES_PER_PACK_MAX = 1024;
 /** Files whose content a client can get together with that of another one, and their bytes. */
 export const NEXT_FILES_MAX = 64;
 export const NEXT_FILES_BYTES_MAX = 256 * KIB;
+/** Inline content of the next files in one answer. A message has room for it. */
+export const INLINE_BYTES_PER_REPLY_MAX = 6 * MIB;
 /** Read-ahead of content lists a directory of up to so many entries, at about 200 bytes each. */
 export const READ_AHEAD_ENTRIES_MAX = 32_768;
 /**

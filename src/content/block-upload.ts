@@ -9,7 +9,7 @@ import { type PlannedBlock, wholeBlock } from './block-cutter.ts';
 
 export interface BlockTarget {
   readonly meta: Pick<MetaService, 'seenIndex'>;
-  readonly blocks: BlockService;
+  readonly blocks: Pick<BlockService, 'put' | 'encryptedLength' | 'sealing'>;
 }
 
 /**
@@ -20,7 +20,7 @@ export interface BlockTarget {
 export class BlockUpload {
   /** The highest log index that was known before the first put. The commit must carry it. */
   readonly uploadedAt: number;
-  readonly #blocks: BlockService;
+  readonly #blocks: BlockTarget['blocks'];
   readonly #planned: PlannedBlock[];
   /** By index of `#planned`, as far as they are known. */
   readonly #ids: (BlockId | undefined)[] = [];
@@ -90,6 +90,7 @@ export class BlockUpload {
           blockLength,
           inline: EMPTY_BYTES,
           packable: undefined,
+          sealed: undefined,
         };
       });
     });
@@ -113,12 +114,16 @@ export async function storeBlocks(
   return { extents: upload.extents(), uploadedAt: upload.uploadedAt };
 }
 
-/** Stores the content of several files as one block. Throws FsError. */
+/**
+ * Stores the inline bytes of several files as one block. In an encrypted cluster, these must be
+ * sealed pieces, because the block is stored as it is. Throws FsError.
+ */
 export async function storePack(
-  target: BlockTarget,
+  { meta, blocks }: BlockTarget,
   data: Uint8Array,
   signal?: AbortSignal,
 ): Promise<Pick<Extent, 'blockId' | 'blockLength'> & Pick<Stored, 'uploadedAt'>> {
+  const target = { meta, blocks: blocks.sealing ? { put: blocks.sealing.putPack } : blocks };
   const { extents, uploadedAt } = await storeBlocks(target, [wholeBlock(data)], { signal });
   const { blockId, blockLength } = defined(extents[0], 'the extent of a pack');
   return { blockId, blockLength, uploadedAt };

@@ -44,6 +44,9 @@ describe('a cluster with --encrypt', () => {
     const contentOf = (size: number): string => line.repeat(Math.ceil(size / line.length)).slice(0, size);
     mkdirSync(cluster.path('name-that-can-be-seen'));
     for (const size of sizes) writeFileSync(cluster.path(`${size}`), contentOf(size), { flush: true });
+    // These share packs.
+    const inTree = Array.from({ length: 50 }, (_, i) => `name-that-can-be-seen/${i}`);
+    for (const [i, name] of inTree.entries()) writeFileSync(cluster.path(name), contentOf(3_000 + i));
     for (let i = 0; i < 20; i++) appendFileSync(cluster.path('log'), line, { flush: true });
     const file = openSync(cluster.path('5000000'), 'r+');
     writeSync(file, 'X', 3_000_000);
@@ -54,6 +57,10 @@ describe('a cluster with --encrypt', () => {
       keyFile: path.join(cluster.data, 'keys/cluster.key'),
     });
     for (const size of sizes.slice(0, -1)) assert.equal(await files.readText(`/${size}`), contentOf(size));
+    for (const [i, name] of inTree.entries()) {
+      assert.equal(await files.readText(`/${name}`), contentOf(3_000 + i));
+    }
+    await Promise.all(inTree.map((name) => files.write(`/${name}.new`, contentOf(40_000))));
     assert.equal(await files.readText('/copy'), contentOf(65_537));
     assert.equal(await files.readText('/log'), line.repeat(20));
     await files.close();

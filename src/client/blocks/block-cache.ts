@@ -1,13 +1,13 @@
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
-import type { BlockId } from '../../base/ids.ts';
 import { KIB } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import { Pins } from '../../base/pins.ts';
+import type { BlockName } from '../../ports/block-service.ts';
 import { PartialBlock } from './partial-block.ts';
 
 /**
  * The cache keeps one block for so many bytes of its size. The objects of a block take about 400
- * bytes, and with encryption each small file and each synced line is a block.
+ * bytes, and with encryption each synced line is a block.
  */
 const BYTES_PER_BLOCK = 2 * KIB;
 /** Any cache may keep so many. */
@@ -19,7 +19,7 @@ const bytesOf = (entry: Entry): number => (entry instanceof PartialBlock ? entry
 
 /** LRU cache of blocks, and of parts of them, whose hashes were checked. It holds each. */
 export class BlockCache {
-  readonly #blocks = new LruMap<BlockId, Entry>(Number.POSITIVE_INFINITY, bytesOf);
+  readonly #blocks = new LruMap<BlockName, Entry>(Number.POSITIVE_INFINITY, bytesOf);
   readonly #bytesMax: number;
   readonly #blocksMax: number;
   readonly #buffers: Buffers;
@@ -36,7 +36,7 @@ export class BlockCache {
   }
 
   /** The whole block. */
-  get(id: BlockId, pins?: Pins): Uint8Array | undefined {
+  get(id: BlockName, pins?: Pins): Uint8Array | undefined {
     const block = this.#blocks.get(id);
     if (block === undefined || block instanceof PartialBlock) return undefined;
     this.hits++;
@@ -44,23 +44,23 @@ export class BlockCache {
     return block;
   }
 
-  has(id: BlockId): boolean {
+  has(id: BlockName): boolean {
     const block = this.#blocks.peek(id);
     return block !== undefined && !(block instanceof PartialBlock);
   }
 
-  put(id: BlockId, data: Uint8Array): void {
+  put(id: BlockName, data: Uint8Array): void {
     this.#buffers.hold(data);
     this.#set(id, data);
   }
 
-  partial(id: BlockId): PartialBlock | undefined {
+  partial(id: BlockName): PartialBlock | undefined {
     const block = this.#blocks.get(id);
     return block instanceof PartialBlock ? block : undefined;
   }
 
   /** Call it again after leaves were added. A whole block is not replaced. */
-  putPartial(id: BlockId, block: PartialBlock): void {
+  putPartial(id: BlockName, block: PartialBlock): void {
     if (this.has(id)) return;
     block.hold();
     this.#set(id, block);
@@ -76,7 +76,7 @@ export class BlockCache {
   }
 
   /** An entry that is larger than the cache displaces no other. */
-  #set(id: BlockId, entry: Entry): void {
+  #set(id: BlockName, entry: Entry): void {
     this.#release(this.#blocks.peek(id));
     this.#blocks.delete(id);
     if (bytesOf(entry) > this.#bytesMax) this.#release(entry);

@@ -21,9 +21,17 @@ import {
 } from '../../content/compressed-block.ts';
 import { ContentCipher } from '../../content/content-cipher.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { sealingWith } from '../../content/small-files.ts';
 import { ROOMY_SHARES } from '../../core/memory/shares.ts';
 import type { BlockReply, BlockRequest, GetReply } from '../../gen/ringfs/v1/block.ts';
-import type { BlockRange, BlockService } from '../../ports/block-service.ts';
+import {
+  type BlockName,
+  type BlockRange,
+  type BlockService,
+  idOfName,
+  isSealedPack,
+  sealedPackName,
+} from '../../ports/block-service.ts';
 import type { HashedBlock } from '../../ports/block-store.ts';
 import type { BlockCipher, BlockWorkers, EncodedBlock } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -156,10 +164,11 @@ export class BlockClient implements BlockService {
   readonly #window: PutWindow;
   readonly #streams: StreamPrefetch;
   readonly #getSlots: TransferSemaphore;
-  readonly #flights = new Map<BlockId, Flight>();
+  readonly #flights = new Map<BlockName, Flight>();
   readonly #partial: PartialReads;
   readonly #repairs: CopyRepairs;
   readonly encryptedLength: BlockService['encryptedLength'];
+  readonly sealing: BlockService['sealing'];
   readonly prefetchBytesMax: number;
   readonly peers: NodeWatch;
   #closed = false;
@@ -221,19 +230,36 @@ export class BlockClient implements BlockService {
     this.#getSlots = new TransferSemaphore(options.concurrency ?? getsFor(ROOMY_SHARES.getBytes));
     const { cipher } = components;
     this.encryptedLength = cipher && ((length) => ContentCipher.lengthOf(length));
+    this.sealing = cipher && sealingWith(cipher.secret, (...request) => this.#store(true, ...request));
     this.#partial = new PartialReads({
       cache: this.#cache,
       buffers: this.buffers,
-      decode: (leaves) => this.#workers.decode(leaves, cipher),
-      fetch: (question) => this.#fetch(question),
+      decode: (name, leaves) => this.#workers.decode(leaves, this.#cipherOf(name)),
+      fetch: async (name, question) => {
+        const fetched = await this.#fetch(question);
+        if (fetched.bad.length > 0) void this.#repairWhole(name, fetched.bad);
+        return fetched;
+      },
       onHot: (id) => void this.#fetchAhead(id, false),
     });
   }
 
-  async put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
+  #cipherOf(name: BlockName): ContentCipher | undefined {
+    return isSealedPack(name) ? undefined : this.#c.cipher;
+  }
+
+  put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
+    return this.#store(false, data, signal, onNamed);
+  }
+
+  async #store(
+    isSealed: boolean,
+    ...[data, signal, onNamed]: Parameters<BlockService['put']>
+  ): Promise<BlockId> {
     const deadline = this.#deadline('storing a block', signal);
     deadline.check();
-    const encode = (): Promise<EncodedBlock> => this.#workers.encode(data, this.#c.cipher);
+    const encode = (): Promise<EncodedBlock> =>
+      this.#workers.encode(data, isSealed ? undefined : this.#c.cipher);
     const id = await this.#window.run(data.length, deadline, async () => {
       const block = new OutgoingBlock(await encode(), encode);
       onNamed?.(block.id);
@@ -248,8 +274,9 @@ export class BlockClient implements BlockService {
     });
     this.#counts.puts++;
     this.#counts.putBytes += data.length;
+    const name = isSealed ? sealedPackName(id) : id;
     // Copied, because the caller may reuse its buffer.
-    if (data.length <= BLOCK_CACHE_WRITTEN_BYTES_MAX) this.#cache.put(id, new Uint8Array(data));
+    if (data.length <= BLOCK_CACHE_WRITTEN_BYTES_MAX) this.#cache.put(name, new Uint8Array(data));
     return id;
   }
 
@@ -277,7 +304,7 @@ export class BlockClient implements BlockService {
   }
 
   /** The whole block. Throws as `read` does. */
-  async get(id: BlockId, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
+  async get(id: BlockName, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     this.#counts.gets++;
     const cached = this.#cache.get(id, pins);
     if (cached !== undefined) return cached;
@@ -285,7 +312,7 @@ export class BlockClient implements BlockService {
     return await raceAbort(contentOf(this.#fetchShared(id), pins), signal, interrupted);
   }
 
-  read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
+  read(id: BlockName, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     const { offset, length } = range;
     const cached = this.peek(id, range, pins);
     if (cached !== undefined) return Promise.resolve(cached);
@@ -298,7 +325,7 @@ export class BlockClient implements BlockService {
     return raceAbort(this.#partial.read(id, range, pins), signal, interrupted);
   }
 
-  peek(id: BlockId, range: BlockRange, pins?: Pins): Uint8Array | undefined {
+  peek(id: BlockName, range: BlockRange, pins?: Pins): Uint8Array | undefined {
     const { offset, length } = range;
     const cached =
       this.#cache.get(id, pins)?.subarray(offset, offset + length) ?? this.#partial.peek(id, range, pins);
@@ -306,7 +333,7 @@ export class BlockClient implements BlockService {
     return cached;
   }
 
-  async prefetch(id: BlockId, isStream = false): Promise<void> {
+  async prefetch(id: BlockName, isStream = false): Promise<void> {
     if (isStream) this.#streams.add(id);
     else await this.#fetchAhead(id, true);
   }
@@ -315,12 +342,12 @@ export class BlockClient implements BlockService {
     this.#cache.makeRoom(bytes);
   }
 
-  expect(ids: readonly BlockId[]): void {
-    if (!this.#closed) this.#local.locate(ids.filter((id) => !this.#cache.has(id)));
+  expect(ids: readonly BlockName[]): void {
+    if (!this.#closed) this.#local.locate(ids.filter((id) => !this.#cache.has(id)).map(idOfName));
   }
 
   /** Undefined if no fetch begins. Streams have a queue, and limit their fetches themselves. */
-  #fetchAhead(id: BlockId, awaited: boolean, mayDrop = true): Promise<void> | undefined {
+  #fetchAhead(id: BlockName, awaited: boolean, mayDrop = true): Promise<void> | undefined {
     const flight = this.#flights.get(id);
     if (flight !== undefined) flight.awaited ||= awaited;
     if (this.#closed || this.#cache.has(id) || flight !== undefined) return undefined;
@@ -379,7 +406,7 @@ export class BlockClient implements BlockService {
    * Concurrent reads of a block share one fetch. It goes on if a reader gives up, because the cache
    * keeps the result.
    */
-  #fetchShared(id: BlockId, awaited = true): Flight {
+  #fetchShared(id: BlockName, awaited = true): Flight {
     return getOrInsert(this.#flights, id, () => {
       const pins: Flight['pins'] = [];
       const content = this.#fetchWhole(id, pins).catch((error: unknown) => {
@@ -390,8 +417,9 @@ export class BlockClient implements BlockService {
     });
   }
 
-  async #fetchWhole(id: BlockId, readers: Flight['pins']): Promise<Uint8Array> {
-    const [{ cipher, leafCache }, buffers] = [this.#c, this.buffers];
+  async #fetchWhole(name: BlockName, readers: Flight['pins']): Promise<Uint8Array> {
+    const [{ leafCache }, buffers] = [this.#c, this.buffers];
+    const [id, cipher] = [idOfName(name), this.#cipherOf(name)];
     const check = async (reply: GetReply): Promise<CheckedLeaves | undefined> => {
       const block = await this.#checked(id, reply, cipher);
       if (block?.compressed !== undefined) buffers.release(block.compressed);
@@ -399,12 +427,12 @@ export class BlockClient implements BlockService {
     };
     const fetched = await this.#fetch({ id, request: { blockId: fromHex(id), compressed: true }, check });
     // No reader may join a fetch that has released its block.
-    this.#flights.delete(id);
+    this.#flights.delete(name);
     const { data, content } = fetched.content;
     // A repair and the cache on disk use `data` for an unknown time.
     if (fetched.bad.length > 0 || leafCache !== undefined) buffers.disown(data);
     if (fetched.bad.length > 0) void this.#repairs.replace(id, fetched.bad, data);
-    if (!this.#closed) this.#cache.put(id, content);
+    if (!this.#closed) this.#cache.put(name, content);
     for (const pins of readers) Pins.add(pins, buffers, content);
     if (data !== content) buffers.release(data);
     buffers.release(content);
@@ -444,7 +472,6 @@ export class BlockClient implements BlockService {
       const { data, content } = fetched.content;
       if (this.#c.leafCache !== undefined) this.buffers.disown(data);
       else if (data !== content) this.buffers.release(data);
-      if (fetched.bad.length > 0) void this.#repairWhole(id, fetched.bad);
     }
     return fetched;
   }
@@ -460,13 +487,13 @@ export class BlockClient implements BlockService {
   }
 
   /** Replaces bad copies of which a reader wanted only a part. Never rejects. */
-  async #repairWhole(id: BlockId, bad: readonly string[]): Promise<void> {
+  async #repairWhole(name: BlockName, bad: readonly string[]): Promise<void> {
     try {
-      const data = this.#cache.get(id) ?? (await contentOf(this.#fetchShared(id, false)));
+      const data = this.#cache.get(name) ?? (await contentOf(this.#fetchShared(name, false)));
       // Encrypting the same content again gives the same block.
-      await this.#repairs.replace(id, bad, this.#c.cipher?.encrypt(data) ?? data);
+      await this.#repairs.replace(idOfName(name), bad, this.#cipherOf(name)?.encrypt(data) ?? data);
     } catch (error) {
-      this.#c.logger.debug({ err: error, block: id }, 'no good copy was found to replace a bad one');
+      this.#c.logger.debug({ err: error, block: name }, 'no good copy was found to replace a bad one');
     }
   }
 }

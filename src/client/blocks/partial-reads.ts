@@ -1,12 +1,11 @@
 import type { Buffers } from '../../base/buffer-pool.ts';
 import { EMPTY_BYTES, fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
 import { Pins } from '../../base/pins.ts';
 import { blockWith, matchesHashes, provesBlock } from '../../content/block-hash.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
-import type { BlockRange } from '../../ports/block-service.ts';
+import { type BlockName, type BlockRange, idOfName } from '../../ports/block-service.ts';
 import type { DecodedLeaves, ReceivedLeaves } from '../../ports/block-workers.ts';
 import type { BlockCache } from './block-cache.ts';
 import type { Fetched } from './block-get.ts';
@@ -17,11 +16,11 @@ export interface PartialReadsComponents {
   readonly cache: BlockCache;
   readonly buffers: Buffers;
   /** The caller holds the content. Throws FsError EIO, ETIMEDOUT. */
-  readonly fetch: (question: Question<CheckedLeaves>) => Promise<Fetched<CheckedLeaves>>;
+  readonly fetch: (name: BlockName, question: Question<CheckedLeaves>) => Promise<Fetched<CheckedLeaves>>;
   /** See `BlockWorkers.decode`. */
-  readonly decode: (leaves: ReceivedLeaves) => Promise<DecodedLeaves | undefined>;
+  readonly decode: (name: BlockName, leaves: ReceivedLeaves) => Promise<DecodedLeaves | undefined>;
   /** Called for a block of which so much is read that it should be fetched whole. */
-  readonly onHot: (id: BlockId) => void;
+  readonly onHot: (id: BlockName) => void;
 }
 
 interface Flight {
@@ -41,7 +40,7 @@ export class PartialReads {
   }
 
   /** Undefined if the cache lacks a leaf. */
-  peek(id: BlockId, range: BlockRange, pins?: Pins): Uint8Array | undefined {
+  peek(id: BlockName, range: BlockRange, pins?: Pins): Uint8Array | undefined {
     const { cache } = this.#c;
     const known = cache.partial(id);
     if (known === undefined || known.missing(leavesOf(range)) !== undefined) return undefined;
@@ -50,7 +49,7 @@ export class PartialReads {
   }
 
   /** For a range that `peek` lacks. Throws as `fetch` does. */
-  async read(id: BlockId, range: BlockRange, pins?: Pins): Promise<Uint8Array> {
+  async read(id: BlockName, range: BlockRange, pins?: Pins): Promise<Uint8Array> {
     const { cache, buffers, fetch, onHot } = this.#c;
     const known = cache.partial(id);
     const wanted = leavesOf(range);
@@ -59,9 +58,12 @@ export class PartialReads {
     const key = `${id}/${first}/${count}`;
     const flight = getOrInsert(this.#flights, key, () => ({
       readers: 0,
-      fetched: fetch({
-        id,
-        request: { blockId: fromHex(id), leaves: { first, count, withHashes: known === undefined } },
+      fetched: fetch(id, {
+        id: idOfName(id),
+        request: {
+          blockId: fromHex(idOfName(id)),
+          leaves: { first, count, withHashes: known === undefined },
+        },
         check: (reply) => this.#checked(id, span, reply, known),
       }),
     }));
@@ -85,7 +87,7 @@ export class PartialReads {
     }
   }
 
-  #heldBlock(id: BlockId, length: number, leafHashes: Uint8Array): PartialBlock {
+  #heldBlock(id: BlockName, length: number, leafHashes: Uint8Array): PartialBlock {
     const cached = this.#c.cache.partial(id);
     cached?.hold();
     return cached ?? new PartialBlock(length, leafHashes, this.#c.buffers);
@@ -99,7 +101,7 @@ export class PartialReads {
 
   /** Undefined if the answer does not have exactly these leaves of this block. */
   async #checked(
-    id: BlockId,
+    name: BlockName,
     { first, count }: LeafSpan,
     reply: GetReply,
     known: PartialBlock | undefined,
@@ -109,7 +111,8 @@ export class PartialReads {
       length: reply.length ?? 0,
       leafHashes: new Uint8Array(reply.leafHashes ?? EMPTY_BYTES),
     };
-    const decoded = await this.#c.decode({ bytes: reply.data, length: reply.data.length, first });
+    const id = idOfName(name);
+    const decoded = await this.#c.decode(name, { bytes: reply.data, length: reply.data.length, first });
     if (decoded === undefined) return undefined;
     const { data, hashes, content } = decoded;
     if (length <= BLOCK_LEAF_BYTES) {

@@ -1,4 +1,4 @@
-import type { BlockId } from '../../base/ids.ts';
+import type { BlockName } from '../../ports/block-service.ts';
 import { PREFETCHES_IN_FLIGHT_MAX } from '../limits.ts';
 
 /**
@@ -8,25 +8,25 @@ import { PREFETCHES_IN_FLIGHT_MAX } from '../limits.ts';
 const WAITING_MAX = 2_048;
 
 /** Undefined if the block needs no fetch. The promise never rejects. */
-type Fetch = (id: BlockId) => Promise<void> | undefined;
+type Fetch = (id: BlockName) => Promise<void> | undefined;
 
 /** Fetches the read-ahead of all streams in its order, a limited number of blocks at a time. */
 export class StreamPrefetch {
   readonly #fetch: Fetch;
-  readonly #waiting = new Set<BlockId>();
+  readonly #waiting = new Set<BlockName>();
   #inFlight = 0;
 
   constructor(fetch: Fetch) {
     this.#fetch = fetch;
   }
 
-  add(id: BlockId): void {
+  add(id: BlockName): void {
     if (this.#waiting.size < WAITING_MAX) this.#waiting.add(id);
     this.#start();
   }
 
   /** A reader needs the block now. If it still waits here, its fetch begins. */
-  hurry(id: BlockId): void {
+  hurry(id: BlockName): void {
     if (this.#waiting.has(id)) this.#begin(id);
   }
 
@@ -37,7 +37,7 @@ export class StreamPrefetch {
     }
   }
 
-  #begin(id: BlockId): void {
+  #begin(id: BlockName): void {
     this.#waiting.delete(id);
     const fetched = this.#fetch(id);
     if (fetched === undefined) return;

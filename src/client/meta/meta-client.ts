@@ -1,6 +1,8 @@
 import { assert, defined } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
+import { extentsSentBy } from '../../core/namespace/operations.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import type { BlockNodeState, ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
@@ -189,6 +191,16 @@ export class MetaClient extends MetaReads implements MetaService {
     this.committing(ops);
     const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
+    if (
+      knownLevel(this.stamp) < LEVEL.sealedPieces &&
+      ops.flatMap(extentsSentBy).some(({ sealed }) => sealed)
+    ) {
+      // Only the standby of a newer cluster gets here. It would drop the field, and keep garbage.
+      throw new FsError(
+        'E2BIG',
+        'small encrypted files need cluster level 7; run there: ringfs cluster upgrade',
+      );
+    }
     const { preconditions = [], sameSession = false, uploadedAt, guard, signal, uid, login } = options;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> => {

@@ -85,12 +85,15 @@ export class BlockUploads {
     const { options, meta } = this.#core;
     if (slice.buffer.isReleased) return;
     if (slice.storage.state === 'waiting') {
-      const isSmallFile = isSmallNewContent(state, slice);
+      const isWhole = isNewContent(state, slice) && this.#core.storesSmallFiles;
+      const isSmallFile =
+        isWhole && slice.bytes >= PACKED_FILE_BYTES_MIN && slice.bytes <= PACKED_FILE_BYTES_MAX;
       if (isSmallFile && meta.packs(state.attr)) {
         slice.storage = { state: 'packable' };
         return;
       }
-      if (slice.bytes <= options.inlineBytesMax && !(isSmallFile && meta.sparesMetadata === true)) {
+      const inlineMax = isWhole ? this.#core.smallInlineBytesMax : options.inlineBytesMax;
+      if (slice.bytes <= inlineMax && !(isSmallFile && meta.sparesMetadata === true)) {
         slice.storage = { state: 'inline' };
         return;
       }
@@ -130,11 +133,9 @@ export class BlockUploads {
   }
 }
 
-/** Whether the slice is the whole content of a small file that was empty. */
-function isSmallNewContent(state: InodeState, { kind, bytes, buffer }: WriteSlice): boolean {
-  const isWhole =
-    kind === 'write' && state.attr.size === 0 && state.slices.length === 1 && buffer.end === bytes;
-  return isWhole && bytes >= PACKED_FILE_BYTES_MIN && bytes <= PACKED_FILE_BYTES_MAX;
+/** Whether the slice is the whole content of a file that was empty. */
+function isNewContent(state: InodeState, { kind, bytes, buffer }: WriteSlice): boolean {
+  return kind === 'write' && state.attr.size === 0 && state.slices.length === 1 && buffer.end === bytes;
 }
 
 /**

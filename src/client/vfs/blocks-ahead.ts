@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { type Deferred, deferred } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Pins } from '../../base/pins.ts';
-import type { BlockRange, BlockService } from '../../ports/block-service.ts';
+import type { BlockName, BlockRange, BlockService } from '../../ports/block-service.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { AHEAD_BYTES_MAX, AHEAD_BYTES_START, AHEAD_PROMPT_MS } from './limits.ts';
 
@@ -13,7 +13,7 @@ import { AHEAD_BYTES_MAX, AHEAD_BYTES_START, AHEAD_PROMPT_MS } from './limits.ts
 export class BlocksAhead implements BlockService {
   readonly #ring: BlockService;
   /** Equal content has one identifier, so several changes can hold a block, each in its memory. */
-  readonly #held = new Map<BlockId, Uint8Array[]>();
+  readonly #held = new Map<BlockName, Uint8Array[]>();
   readonly #clock: Pick<Clock, 'nowMs'>;
   #bytes = 0;
   #promptBytes = AHEAD_BYTES_START;
@@ -70,22 +70,22 @@ export class BlocksAhead implements BlockService {
     return this.#released.promise;
   }
 
-  read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
+  read(id: BlockName, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
     const held = this.#copyOfHeld(id, range);
     return held === undefined ? this.#ring.read(id, range, signal, pins) : Promise.resolve(held);
   }
 
-  peek(id: BlockId, range: BlockRange): Uint8Array | undefined {
+  peek(id: BlockName, range: BlockRange): Uint8Array | undefined {
     return this.#copyOfHeld(id, range) ?? this.#ring.peek?.(id, range);
   }
 
   /** No view, because the writer uses its memory again. */
-  #copyOfHeld(id: BlockId, { offset, length }: BlockRange): Uint8Array | undefined {
+  #copyOfHeld(id: BlockName, { offset, length }: BlockRange): Uint8Array | undefined {
     const data = this.#held.get(id)?.[0];
     return data && new Uint8Array(data.subarray(offset, offset + length));
   }
 
-  prefetch(id: BlockId, isStream?: boolean): Promise<void> {
+  prefetch(id: BlockName, isStream?: boolean): Promise<void> {
     return this.#held.has(id) ? Promise.resolve() : this.#ring.prefetch(id, isStream);
   }
 
@@ -93,7 +93,7 @@ export class BlocksAhead implements BlockService {
     this.#ring.makeRoom?.(bytes);
   }
 
-  expect(ids: readonly BlockId[]): void {
+  expect(ids: readonly BlockName[]): void {
     this.#ring.expect(ids.filter((id) => !this.#held.has(id)));
   }
 
@@ -109,6 +109,10 @@ export class BlocksAhead implements BlockService {
 
   get encryptedLength(): BlockService['encryptedLength'] {
     return this.#ring.encryptedLength;
+  }
+
+  get sealing(): BlockService['sealing'] {
+    return this.#ring.sealing;
   }
 
   get prefetchBytesMax(): number {

@@ -1,10 +1,13 @@
+import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { groupBy } from '../../base/get-or-insert.ts';
 import type { Ino } from '../../base/ids.ts';
+import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { permits, W_OK } from '../../core/access/permission.ts';
-import { inodeUsedBy } from '../../core/namespace/operations.ts';
+import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
+import { extentsSentBy, inodeUsedBy } from '../../core/namespace/operations.ts';
 import { usersOf } from '../../core/rules/permissions/key-rights.ts';
-import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, CommitOk, Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -42,6 +45,9 @@ export interface CommitRequest extends CommitOptions {
    */
   readonly applied?: (ok: Committed) => void;
 }
+
+const isSecret = ({ sealed, inline, packable }: Extent): boolean =>
+  sealed !== undefined || (inline.length === 0 && packable !== true);
 
 /** Services and state that all operations of a mount share. */
 export class VfsCore {
@@ -117,6 +123,17 @@ export class VfsCore {
     return this.options.root ?? this.meta.root;
   }
 
+  /** Whether `smallExtents` may be used. Without it, all encrypted content goes into blocks. */
+  get storesSmallFiles(): boolean {
+    return this.blocks.sealing === undefined || knownLevel(this.meta.stamp) >= LEVEL.sealedPieces;
+  }
+
+  /** Like `options.inlineBytesMax`, for the whole content of a file. */
+  get smallInlineBytesMax(): number {
+    if (this.blocks.sealing === undefined) return this.options.inlineBytesMax;
+    return this.storesSmallFiles ? INLINE_BYTES_MAX : 0;
+  }
+
   /** Waits for the calls that may be opening one of them. */
   async #openAmong(inos: readonly Ino[]): Promise<readonly Ino[]> {
     if (this.isTakingOver) return inos;
@@ -159,6 +176,7 @@ export class VfsCore {
 
   /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */
   async commit(ops: readonly Op[], request: CommitRequest = {}): Promise<Committed> {
+    assert(!this.blocks.sealing || ops.flatMap(extentsSentBy).every(isSecret), 'no plain content is sent');
     const ok = await this.meta.commit(ops, request);
     request.applied?.(ok);
     this.changeCount++;

@@ -1,5 +1,6 @@
 import { KIB } from '../../base/limits.ts';
-import { blockOf } from '../../content/extents.ts';
+import { contentIn, nameOf } from '../../content/extents.ts';
+import { storedLength } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
 import type { OpenFile } from './open-file.ts';
@@ -22,7 +23,7 @@ export function firstPages(core: VfsCore, { state, writable }: OpenFile): Uint8A
     if (piece === undefined) return undefined;
     pieces.push(piece);
     end += piece.length;
-    bytesInBlocks += piece.length - extent.inline.length;
+    if (extent.inline.length === 0) bytesInBlocks += piece.length;
   }
   if (end !== size) return undefined;
   core.fileReadAhead.observe(state.attr, 0, bytesInBlocks);
@@ -30,7 +31,13 @@ export function firstPages(core: VfsCore, { state, writable }: OpenFile): Uint8A
 }
 
 function contentOf({ blocks }: VfsCore, extent: Extent): Uint8Array | undefined {
-  const block = blockOf(extent);
-  if (block === undefined) return extent.inline;
-  return blocks.peek(block, { offset: extent.blockOffset, length: extent.length });
+  const block = nameOf(extent);
+  const range = { offset: extent.blockOffset, length: storedLength(extent) };
+  const stored = block === undefined ? extent.inline : blocks.peek(block, range);
+  try {
+    return stored && contentIn(blocks, extent, stored);
+  } catch {
+    // The read of the program reports the damage.
+    return undefined;
+  }
 }

@@ -365,7 +365,9 @@ export class Flusher {
       group.push(slice);
       extents += slice.buffer.runCount;
       bytes += slice.bytes;
-      if (group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
+      // Later slices could cut its pieces too often for one row. A compaction must fit between.
+      const isSealed = this.#core.blocks.sealing !== undefined && slice.storage.state !== 'blocks';
+      if (isSealed || group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
     }
     return group;
   }

@@ -1,7 +1,7 @@
 import { settlesWithin } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
-import { blockOf } from '../../content/extents.ts';
+import { nameOf } from '../../content/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockName } from '../../ports/block-service.ts';
 import type { FileStart } from '../../ports/whole-files.ts';
 import { PARTIAL_FETCH_COST_BYTES } from '../limits.ts';
 import type { VfsComponents } from './components.ts';
@@ -17,11 +17,11 @@ const ROOM_PART_MAX = 1 / 8;
  * The blocks that are better fetched whole for a reader of all `extents`, with their lengths. Its
  * reads of their parts would cost at least half as much.
  */
-export function blocksWorthFetching(extents: readonly Extent[]): Map<BlockId, number> {
-  const costs = new Map<BlockId, number>();
-  const worth = new Map<BlockId, number>();
+export function blocksWorthFetching(extents: readonly Extent[]): Map<BlockName, number> {
+  const costs = new Map<BlockName, number>();
+  const worth = new Map<BlockName, number>();
   for (const extent of extents) {
-    const id = blockOf(extent);
+    const id = nameOf(extent);
     if (id === undefined) continue;
     const cost = (costs.get(id) ?? 0) + extent.length + PARTIAL_FETCH_COST_BYTES;
     costs.set(id, cost);
@@ -40,7 +40,7 @@ export async function prefetchFiles(
   const fetch = async (): Promise<void> => {
     const extents = (await meta.firstChunks(files)).flatMap((chunk) => chunk.extents);
     let roomBytes = blocks.prefetchBytesMax * ROOM_PART_MAX;
-    const ids: BlockId[] = [];
+    const ids: BlockName[] = [];
     for (const [id, length] of blocksWorthFetching(extents.filter(({ offset }) => offset < end))) {
       roomBytes -= length;
       if (roomBytes >= 0) ids.push(id);

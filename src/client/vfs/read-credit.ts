@@ -1,7 +1,7 @@
 import { forEachLimited } from '../../base/async.ts';
-import type { BlockId } from '../../base/ids.ts';
 import { KIB, MIB } from '../../base/limits.ts';
-import { blockOf } from '../../content/extents.ts';
+import { nameOf } from '../../content/extents.ts';
+import type { BlockName } from '../../ports/block-service.ts';
 import type { VfsComponents } from './components.ts';
 import type { ListedFile } from './file-order.ts';
 
@@ -30,7 +30,7 @@ export class ReadCredit {
   #readBytes = 0;
   #fetchedBytes = 0;
   /** The next files often lie in the same pack. */
-  #lastBlocks = new Set<BlockId>();
+  #lastBlocks = new Set<BlockName>();
 
   constructor(components: Pick<VfsComponents, 'meta' | 'blocks'>) {
     this.#c = components;
@@ -57,14 +57,14 @@ export class ReadCredit {
   }
 
   /** Brings the layouts into the cache. Returns the blocks that the credit has paid for. */
-  async pay(files: readonly ListedFile[]): Promise<BlockId[]> {
+  async pay(files: readonly ListedFile[]): Promise<BlockName[]> {
     const { meta, blocks } = this.#c;
-    const ids = new Set<BlockId>();
+    const ids = new Set<BlockName>();
     const extents = (await meta.firstChunks(files)).flatMap((chunk) => chunk.extents);
     // A failed or useless request costs credit too.
     if (extents.length === 0) this.#fetchedBytes += BYTES_MIN;
     for (const extent of extents) {
-      const id = blockOf(extent);
+      const id = nameOf(extent);
       this.#fetchedBytes += extent.inline.length;
       if (id === undefined || ids.has(id) || extent.offset >= FILE_BYTES_MAX || this.bytes <= 0) continue;
       ids.add(id);
@@ -76,7 +76,7 @@ export class ReadCredit {
   }
 
   /** Never rejects. */
-  fetchBlocks(ids: readonly BlockId[]): Promise<void> {
+  fetchBlocks(ids: readonly BlockName[]): Promise<void> {
     return forEachLimited(ids, FETCHES_MAX, (id) => this.#c.blocks.prefetch(id));
   }
 }

@@ -1,9 +1,9 @@
 import { asFsError, FsError } from '../../base/errno.ts';
-import type { BlockId } from '../../base/ids.ts';
 import type { Pins } from '../../base/pins.ts';
-import { blockOf, fetchExtents, type Piece } from '../../content/extents.ts';
+import { fetchExtents, nameOf, type Piece } from '../../content/extents.ts';
 import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
+import type { BlockName } from '../../ports/block-service.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
@@ -176,12 +176,12 @@ function prefetch(core: VfsCore, layout: Layout, { from, to, isAnnounced }: Wind
   for (const block of blocks) void core.blocks.prefetch(block, true);
 }
 
-function blocksOf(extents: readonly Extent[]): BlockId[] {
-  return [...new Set(extents.flatMap((extent) => blockOf(extent) ?? []))];
+function blocksOf(extents: readonly Extent[]): BlockName[] {
+  return [...new Set(extents.flatMap((extent) => nameOf(extent) ?? []))];
 }
 
 function bytesInBlocks(extents: readonly Extent[]): number {
-  return extents.reduce((sum, { length, inline }) => sum + length - inline.length, 0);
+  return extents.reduce((sum, { length, inline }) => sum + (inline.length > 0 ? 0 : length), 0);
 }
 
 function assemble(plan: ReadPlan, committed: readonly Piece[]): Uint8Array[] {

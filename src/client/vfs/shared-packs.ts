@@ -3,10 +3,10 @@ import { concatBytes } from '../../base/bytes.ts';
 import { FILES_PER_PACK_MAX } from '../../base/limits.ts';
 import { wholeBlock } from '../../content/block-cutter.ts';
 import { type BlockTarget, type Stored, storeBlocks, storePack } from '../../content/block-upload.ts';
+import { smallExtents } from '../../content/small-files.ts';
 import { PACK_BYTES_MAX } from '../limits.ts';
 import { packReferences } from '../meta/write-behind/log/packer.ts';
 import type { Group } from './gatherer.ts';
-import { packableExtents } from './slice-commit.ts';
 
 /** The content of a small file on its way into the block ring. */
 export interface Upload {
@@ -45,7 +45,7 @@ export class SharedPack implements Group<Upload> {
 
   async #store(contents: readonly Uint8Array[]): Promise<Stored[]> {
     if (contents.length === 1) return [await storeBlocks(this.#target, [wholeBlock(contents[0]!)])];
-    const files = contents.map((data) => packableExtents([{ offset: 0, data }]));
+    const files = contents.map((data) => smallExtents(this.#target.blocks, data, true));
     const pack = await storePack(this.#target, concatBytes(files.flat().map(({ inline }) => inline)));
     const refer = packReferences(pack);
     return files.map((extents) => ({ extents: extents.map(refer), uploadedAt: pack.uploadedAt }));

@@ -1,11 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
-import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { cutIntoBlocks } from '../../content/block-cutter.ts';
 import { keptBlocks } from '../../content/block-upload.ts';
 import { inlineExtent, type Piece } from '../../content/extents.ts';
-import type { WriteMemory } from '../../content/write-memory.ts';
+import { smallExtents } from '../../content/small-files.ts';
 import { needsQuota } from '../../core/space/admission.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Call, SliceRecords } from '../../ports/intents.ts';
@@ -45,10 +44,7 @@ export async function commitSlices(
 ): Promise<Committed> {
   assert(state.doubt === undefined, 'a slice takes effect once');
   const { group, extra = [], truncated = NO_SLICES } = commit;
-  const ops = [
-    ...group.map((slice) => sliceOp(slice, commit.copy ?? state.ino, core.inodes.memory)),
-    ...extra,
-  ];
+  const ops = [...group.map((slice) => sliceOp(slice, commit.copy ?? state.ino, core)), ...extra];
   const sizeBefore = state.attr.size;
   let settle = (): void => undefined;
   if (group.some((slice) => slice.kind === 'append')) {
@@ -123,15 +119,18 @@ function recordsOf(group: readonly WriteSlice[], truncated: ReadonlySet<WriteSli
 }
 
 /** The extents of a stored slice. The offsets of an append are relative to its start. */
-function sliceExtents(slice: WriteSlice, memory: WriteMemory): Extent[] {
+function sliceExtents(slice: WriteSlice, { inodes, blocks }: VfsCore): Extent[] {
   const { storage } = slice;
   assert(storage.state !== 'waiting', 'the slice is not stored');
   if (storage.state === 'blocks') return storage.upload.extents();
   // The change may outlive the slice.
   const pieces = [...slice.buffer.runs()].map(({ offset, length, data }) => {
-    return { offset, data: memory.lasting(data.subarray(0, length)) };
+    return { offset, data: inodes.memory.lasting(data.subarray(0, length)) };
   });
-  return storage.state === 'inline' ? inlineExtents(pieces) : packableExtents(pieces);
+  if (storage.state === 'inline' && blocks.sealing === undefined) return inlineExtents(pieces);
+  assert(slice.buffer.end === slice.bytes, 'the slice is the whole content of a file');
+  const content = pieces.length === 1 ? pieces[0]!.data : concatBytes(pieces.map(({ data }) => data));
+  return smallExtents(blocks, content, storage.state === 'packable');
 }
 
 function inlineExtents(pieces: readonly Piece[]): Extent[] {
@@ -147,20 +146,8 @@ function inlineExtents(pieces: readonly Piece[]): Extent[] {
   return out;
 }
 
-export function packableExtents(pieces: readonly Piece[]): Extent[] {
-  const out: Extent[] = [];
-  for (const { offset, data } of pieces) {
-    for (let at = 0; at < data.length; at += INLINE_BYTES_MAX) {
-      const extent = inlineExtent(offset + at, data.subarray(at, at + INLINE_BYTES_MAX));
-      extent.packable = true;
-      out.push(extent);
-    }
-  }
-  return out;
-}
-
-function sliceOp(slice: WriteSlice, ino: number, memory: WriteMemory): Op {
-  const extents = sliceExtents(slice, memory);
+function sliceOp(slice: WriteSlice, ino: number, core: VfsCore): Op {
+  const extents = sliceExtents(slice, core);
   const { mtime, clearSuidSgid } = slice;
   if (slice.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
   return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });

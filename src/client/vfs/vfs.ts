@@ -121,7 +121,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     this.#locks = new Locks(this.#core, this.#writeBack);
     this.#contents = new WholeContents(this.#core);
     this.#commits = new SharedCommits(components.timers);
-    if (!encrypted) components.meta.packInto(components.blocks);
+    components.meta.packInto(components.blocks);
     const { intents } = components;
     const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
     if (intents?.isInherited === true) this.#takeover = new Settling(parts, intents);

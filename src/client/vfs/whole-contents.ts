@@ -2,7 +2,9 @@ import { EMPTY_BYTES, totalLength } from '../../base/bytes.ts';
 import { PACKED_FILE_BYTES_MAX } from '../../base/limits.ts';
 import { wholeBlock } from '../../content/block-cutter.ts';
 import { type Stored, storeBlocks } from '../../content/block-upload.ts';
-import { fetchExtents, inlineExtent } from '../../content/extents.ts';
+import { fetchExtents } from '../../content/extents.ts';
+import { smallExtents } from '../../content/small-files.ts';
+import { isCutPiece } from '../../core/namespace/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
 import { FileChanged, type WholeContent } from '../../ports/whole-files.ts';
@@ -28,7 +30,7 @@ export class WholeContents {
   async read(content: WholeContent, layouts: Layouts = this.#core.meta): Promise<Uint8Array> {
     if (content.bytes !== undefined || content.size === 0) return content.bytes ?? EMPTY_BYTES;
     const extents = await locate(content, layouts);
-    const only = extents[0]?.inline;
+    const only = extents[0]?.sealed ? undefined : extents[0]?.inline;
     const bytes = only?.length === content.size ? only : new Uint8Array(content.size);
     if (bytes !== only) {
       for (const { offset, data } of await fetchExtents(this.#core, extents)) bytes.set(data, offset);
@@ -44,14 +46,14 @@ export class WholeContents {
   async store(content: WholeContent, inlineMax: number): Promise<Stored> {
     if (content.bytes === undefined) {
       const extents = [...(await locate(content, this.#core.meta))];
-      // A file that another client wrote may have holes, or many small extents.
+      // A file that another client wrote may have holes, cut pieces, or many small extents.
       const fits = content.size <= inlineMax || extents.every(({ blockId }) => blockId.length > 0);
-      const whole = totalLength(extents) === content.size;
+      const whole = totalLength(extents) === content.size && !extents.some(isCutPiece);
       if (fits && whole && extents.length <= VFS_COPIED_EXTENTS_MAX) return { extents, uploadedAt: 0 };
     }
     const bytes = await this.read(content);
     if (bytes.length > inlineMax) return await this.upload(bytes);
-    return { extents: bytes.length === 0 ? [] : [inlineExtent(0, bytes)], uploadedAt: 0 };
+    return { extents: smallExtents(this.#core.blocks, bytes), uploadedAt: 0 };
   }
 
   /** Stores bytes in the block ring, once. */
@@ -66,8 +68,15 @@ export class WholeContents {
   }
 
   #put(bytes: Uint8Array): Promise<Stored> {
-    const { blockSizeBytes: size, inlineBytesMax } = this.#core.options;
-    if (inlineBytesMax > 0 && bytes.length > 0 && bytes.length <= Math.min(size, PACKED_FILE_BYTES_MAX)) {
+    const {
+      options: { blockSizeBytes: size },
+      smallInlineBytesMax,
+    } = this.#core;
+    if (
+      smallInlineBytesMax > 0 &&
+      bytes.length > 0 &&
+      bytes.length <= Math.min(size, PACKED_FILE_BYTES_MAX)
+    ) {
       const upload = newUpload(bytes);
       this.#packs.add(upload);
       return upload.stored.promise;

@@ -92,6 +92,10 @@ export function executeOps(
       const level = OPERATION_LEVEL[body.$case];
       if (level > LEVEL.base && level > ctx.level) fail('EINVAL', 'unknown op');
       ctx.sent = extentsSentBy(op);
+      // A replica of an earlier release does not know the field.
+      if (ctx.sent.some(({ sealed }) => sealed) && ctx.level < LEVEL.sealedPieces) {
+        ctx.sent = ctx.sent.map((extent) => ({ ...extent, sealed: undefined }));
+      }
       const result = operationOf(body).apply(ctx, body.value);
       results.push(result);
       ctx.made.push(nodeMadeBy(op) === undefined ? 0 : result.ino);

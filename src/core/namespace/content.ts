@@ -5,6 +5,7 @@ import {
   CHUNK_SIZE_BYTES,
   FILE_SIZE_BYTES_MAX,
   INLINE_BYTES_MAX,
+  SEAL_BYTES,
 } from '../../base/limits.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr, ByteRange, Extent, Reservation, SentExtents } from '../../gen/ringfs/v1/namespace.ts';
@@ -21,6 +22,7 @@ import {
   overwrite,
   punch,
   splitAtChunks,
+  storedLength,
 } from './extents.ts';
 import { CLUSTER_KEY, chunkKey } from './keys.ts';
 import { extentsPerChunkMax, levelOf } from './level.ts';
@@ -65,7 +67,10 @@ export function placedExtents(extents: readonly Extent[], place: Omit<SentExtent
   for (const extent of extents) {
     if (extent.offset < end) fail('EINVAL', 'extents are sorted and disjoint');
     if (extent.length < 1) fail('EINVAL', 'empty extent');
-    if (inlineLength(extent) > INLINE_BYTES_MAX) fail('EINVAL', 'too long to be inline');
+    const wrong = sealProblem(extent);
+    if (wrong !== undefined) fail('EINVAL', wrong);
+    const lengthMax = INLINE_BYTES_MAX + (extent.sealed ? SEAL_BYTES : 0);
+    if (inlineLength(extent) > lengthMax) fail('EINVAL', 'too long to be inline');
     end = endOf(extent);
     if (base + end > FILE_SIZE_BYTES_MAX) fail('EFBIG');
     out.push(extent.blockId.length === 0 ? checkedInline(extent, base) : checkedBlock(extent, base));
@@ -73,9 +78,16 @@ export function placedExtents(extents: readonly Extent[], place: Omit<SentExtent
   return place.end === undefined ? out : extentsIn(out, 0, place.end);
 }
 
+/** Undefined if the extent is not sealed, or is sealed as FORMAT.md says. */
+export function sealProblem({ sealed, length, blockId, packable }: Extent): string | undefined {
+  if (sealed === undefined) return undefined;
+  if (sealed.skip + length + SEAL_BYTES > sealed.length) return 'beyond the end of its piece';
+  return blockId.length > 0 && packable !== true ? 'sealed in a block that is no pack' : undefined;
+}
+
 function checkedInline(extent: Extent, base: number): Extent {
   const { offset, length, blockId, blockOffset, blockLength, packable } = extent;
-  if (extent.inline.length !== length) fail('EINVAL', 'inline bytes are as long as the extent');
+  if (extent.inline.length !== storedLength(extent)) fail('EINVAL', 'inline bytes are as long as the extent');
   if (blockOffset !== 0 || blockLength !== 0) fail('EINVAL', 'inline and in a block');
   // A copy, because a view would keep the memory of the whole command.
   return {
@@ -86,6 +98,7 @@ function checkedInline(extent: Extent, base: number): Extent {
     blockLength,
     inline: extent.inline.slice(),
     packable,
+    sealed: extent.sealed,
   };
 }
 
@@ -93,7 +106,7 @@ function checkedBlock(extent: Extent, base: number): Extent {
   const { offset, length, blockOffset, blockLength, inline } = extent;
   if (extent.blockId.length !== BLOCK_ID_BYTES) fail('EINVAL', 'not a block id');
   if (blockLength > BLOCK_SIZE_BYTES_MAX) fail('EINVAL', 'block too long');
-  if (blockOffset + length > blockLength) fail('EINVAL', 'beyond the end of the block');
+  if (blockOffset + storedLength(extent) > blockLength) fail('EINVAL', 'beyond the end of the block');
   if (inline.length !== 0) fail('EINVAL', 'inline and in a block');
   return {
     offset: base + offset,
@@ -103,6 +116,7 @@ function checkedBlock(extent: Extent, base: number): Extent {
     blockLength,
     inline,
     packable: extent.packable,
+    sealed: extent.sealed,
   };
 }
 

@@ -1,6 +1,6 @@
 import { firstIndexWhere } from '../../base/bisect.ts';
 import { equalBytes, toBinary } from '../../base/bytes.ts';
-import { CHUNK_SIZE_BYTES, INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { CHUNK_SIZE_BYTES, INLINE_BYTES_MAX, SEAL_BYTES } from '../../base/limits.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { joinInline } from './inline-bytes.ts';
 
@@ -58,7 +58,7 @@ export class ExtentDelta implements ExtentCounter {
     block.refs += sign;
     if (block.length !== extent.blockLength) this.conflict = true;
     if (extent.packable !== true) return;
-    block.packedBytes += sign * extent.length;
+    block.packedBytes += sign * storedLength(extent);
     block.packedFar ||= extent.offset >= CHUNK_SIZE_BYTES;
   }
 }
@@ -66,9 +66,23 @@ export class ExtentDelta implements ExtentCounter {
 /** Whether the bytes lie in a pack. */
 export const isPacked = (extent: Extent): boolean => extent.packable === true && extent.blockId.length > 0;
 
+/** Bytes that the extent takes inline or in its block. A sealed one keeps its whole piece. */
+export const storedLength = ({ sealed, length }: Pick<Extent, 'sealed' | 'length'>): number =>
+  sealed?.length ?? length;
+
+/** The bytes of its block that an extent keeps. */
+export const storedRange = (extent: Extent): Pick<Extent, 'blockOffset' | 'length'> => ({
+  blockOffset: extent.blockOffset,
+  length: storedLength(extent),
+});
+
+/** Whether the extent keeps a sealed piece that has further content. */
+export const isCutPiece = ({ sealed, length }: Extent): boolean =>
+  sealed !== undefined && length + SEAL_BYTES < sealed.length;
+
 /** Bytes that count against the limits of inline content. Packable extents count in both forms. */
 export const inlineLength = (extent: Extent): number =>
-  extent.packable === true ? extent.length : extent.inline.length;
+  extent.packable === true ? storedLength(extent) : extent.inline.length;
 
 /** Memory of a decoded extent, in bytes. */
 const EXTENT_BYTES = 200;
@@ -88,6 +102,8 @@ export const isSameExtent = (a: Extent, b: Extent): boolean =>
   a.offset === b.offset &&
   a.length === b.length &&
   a.blockOffset === b.blockOffset &&
+  a.sealed?.skip === b.sealed?.skip &&
+  a.sealed?.length === b.sealed?.length &&
   equalBytes(a.blockId, b.blockId) &&
   equalBytes(a.inline, b.inline);
 
@@ -101,6 +117,8 @@ export function sliceExtent(extent: Extent, from: number, to: number): Extent {
   if (from === extent.offset && to === endOf(extent)) return extent;
   const skip = from - extent.offset;
   const length = to - from;
+  const { sealed } = extent;
+  if (sealed) return { ...extent, offset: from, length, sealed: { ...sealed, skip: sealed.skip + skip } };
   if (extent.blockId.length === 0) {
     return { ...extent, offset: from, length, inline: extent.inline.slice(skip, skip + length) };
   }
@@ -109,11 +127,12 @@ export function sliceExtent(extent: Extent, from: number, to: number): Extent {
 
 /**
  * Merges two extents. Undefined if `b` does not continue `a` in the file and in the block. Inline
- * extents are merged only if the result is small enough to be inline, and packable ones never.
+ * extents are merged only if the result is small enough to be inline. Packable and sealed ones
+ * never are.
  */
 export function mergeExtents(a: Extent, b: Extent): Extent | undefined {
   if (endOf(a) !== b.offset || a.blockId.length !== b.blockId.length) return undefined;
-  if (a.packable === true || b.packable === true) return undefined;
+  if (a.packable === true || b.packable === true || a.sealed || b.sealed) return undefined;
   const length = a.length + b.length;
   if (a.blockId.length === 0) {
     if (length > INLINE_BYTES_MAX) return undefined;

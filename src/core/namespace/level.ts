@@ -47,6 +47,8 @@ export const LEVEL = {
   boundRecords: 7,
   /** The same level: an invitation wraps its content key, and drops it when it closes. */
   wrappedKeys: 7,
+  /** The same level: an encrypted cluster keeps small files inline and in packs. */
+  sealedPieces: 7,
 } as const;
 
 /** The highest level that this program knows. */
@@ -76,6 +78,14 @@ export const levelOf = (cluster: Pick<ClusterRow, 'formatVersion'> | undefined):
 /** The level that a client has last seen. */
 export const knownLevel = (stamp: { readonly level: number } | undefined): number =>
   stamp?.level ?? LEVEL.base;
+
+/** Whether the cluster may have sealed pieces at `level`. */
+export const hasPieces = (cluster: ClusterRow | undefined, level = levelOf(cluster)): boolean =>
+  (cluster?.contentKey ?? '') !== '' && level >= LEVEL.sealedPieces;
+
+/** Any other client would take the bytes of a sealed piece for content, and may write them back. */
+export const knowsPieces = ({ levelMax = LEVEL.base }: { readonly levelMax?: number | undefined }): boolean =>
+  levelMax >= LEVEL.sealedPieces;
 
 export const NAMESPACE_VERSIONS: ReadableVersions = {
   oldest: rowsVersionOf(LEVEL.base),

@@ -3,7 +3,7 @@ import { BLOCK_ID_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Extent, MovedFile, MovedRange, Repack } from '../../gen/ringfs/v1/namespace.ts';
 import { applyBlockDelta, staleBlocks } from './blocks.ts';
 import { addToCounters } from './counters.ts';
-import { ExtentDelta, isPacked } from './extents.ts';
+import { ExtentDelta, isPacked, storedRange } from './extents.ts';
 import { holdKey } from './history/keys.ts';
 import { blockKey, COUNTERS_KEY, chunkKey, HISTORY_KEY, inodeKey, RECLAIM_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
@@ -97,8 +97,9 @@ export function movedExtents(
   return { extents, delta };
 }
 
-function contains(range: MovedRange, { blockId, blockOffset, length }: Extent): boolean {
+function contains(range: MovedRange, extent: Extent): boolean {
+  const { blockOffset, length } = storedRange(extent);
   const isWithin =
     range.blockOffset <= blockOffset && blockOffset + length <= range.blockOffset + range.length;
-  return isWithin && equalBytes(range.blockId, blockId);
+  return isWithin && equalBytes(range.blockId, extent.blockId);
 }

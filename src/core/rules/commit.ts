@@ -55,6 +55,7 @@ const extent: Rule<Extent> = message({
   blockLength: judgedLater,
   inline: judgedLater,
   packable: free,
+  sealed: judgedLater,
 });
 const extents = listOf(extent, EXTENTS_PER_COMMIT_MAX);
 

@@ -38,6 +38,7 @@ import { CoherenceCounters } from './leader/coherence/counters.ts';
 import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
 import { eraseGarbage } from './leader/purge/erase-garbage.ts';
+import type { Session } from './leader/sessions/sessions.ts';
 import { leaderReply, NotLeaderError, WrongClusterError } from './replica/replica.ts';
 import { ClientRegistry } from './requests/client-registry.ts';
 import type { LeaderContext, MetaServerComponents, ServerContext } from './requests/context.ts';
@@ -303,7 +304,8 @@ export class MetaServer {
       const ids = (await servingNodes(lead.registry)).flatMap(({ info }) => info?.id ?? []);
       return ids.map((id) => ({ id, levelMax: lead.nodeGate.levelMaxOf(id) }));
     };
-    return leaderReply(replica, () => raiseLevel({ replica, blockNodes }, request));
+    const sessions = (): Iterable<Session> => this.#leadership?.sessions.values() ?? [];
+    return leaderReply(replica, () => raiseLevel({ replica, blockNodes, sessions }, request));
   }
 
   /**

@@ -2,7 +2,7 @@ import { toHex } from '../../../src/base/bytes.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
-import type { BlockService } from '../../../src/ports/block-service.ts';
+import { type BlockService, idOfName } from '../../../src/ports/block-service.ts';
 import type { DeleteCopies } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { BlockMachine } from './block-machine.ts';
@@ -44,7 +44,8 @@ export class Ring {
         await process.sleep(random.below(5));
         return block.id;
       },
-      read: async (id, { offset, length }) => {
+      read: async (name, { offset, length }) => {
+        const id = idOfName(name);
         await process.sleep(1);
         const data = this.#running.find(({ disk }) => disk.store.blocks.has(id))?.disk.store.blocks.get(id);
         if (data !== undefined) return data.subarray(offset, offset + length);

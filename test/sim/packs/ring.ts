@@ -1,8 +1,11 @@
 import { toHex } from '../../../src/base/bytes.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
+import { BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { BlockLost, type BlockService } from '../../../src/ports/block-service.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
+import { sealingWith } from '../../../src/content/small-files.ts';
+import { BlockLost, type BlockService, idOfName, isSealedPack } from '../../../src/ports/block-service.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import type { DeleteCopies } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { blockIdOf } from '../../support/blocks/test-blocks.ts';
@@ -39,6 +42,21 @@ export class SimRing {
     }
   };
 
+  /** The same with the content key. */
+  encryptingClient(seenIndex: () => number, cipher: ContentCipher): BlockService {
+    const stored = this.client(seenIndex);
+    return {
+      ...stored,
+      encryptedLength: (length) => ContentCipher.lengthOf(length),
+      sealing: sealingWith(cipher.secret, stored.put),
+      put: (data, ...rest) => stored.put(cipher.encrypt(data), ...rest),
+      read: async (name, { offset, length }) => {
+        const block = await stored.read(name, { offset: 0, length: BLOCK_SIZE_BYTES_MAX });
+        return (isSealedPack(name) ? block : cipher.decrypt(0, block)).subarray(offset, offset + length);
+      },
+    };
+  }
+
   client(seenIndex: () => number): BlockService {
     const random = this.#random;
     return {
@@ -53,7 +71,8 @@ export class SimRing {
         await this.#timers().sleep(random.below(random.next() < this.faults.delays ? SLOW_PUT_MS_MAX : 20));
         return id;
       },
-      read: async (id, { offset, length }) => {
+      read: async (name, { offset, length }) => {
+        const id = idOfName(name);
         await this.#timers().sleep(random.below(5));
         const block = this.blocks.get(id);
         if (block === undefined) throw new BlockLost(id);

@@ -90,6 +90,16 @@ describe('small files in a simulated cluster', () => {
     }
   });
 
+  it('keep it too if they are encrypted, and the leader has no key', async () => {
+    const total: Counts = {};
+    for (let seed = 1; seed <= orLong(3, 20); seed++) {
+      const { violation, counts } = await PACKS.run(seed, { ...PACKS.defaults, encrypted: 1 }, {});
+      assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
+      addCounts(total, counts);
+    }
+    assert.ok((total['repacks'] ?? 0) > 0);
+  });
+
   it('meet the same events for the same seed', async () => {
     assert.deepEqual(await run(7), await run(7));
   });

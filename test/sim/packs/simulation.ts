@@ -4,7 +4,8 @@ import { PACKED_FILE_BYTES_MAX } from '../../../src/base/limits.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
-import { isPacked } from '../../../src/core/namespace/extents.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
+import { isPacked, storedLength } from '../../../src/core/namespace/extents.ts';
 import { readHistory } from '../../../src/core/namespace/history/read.ts';
 import { getChunks } from '../../../src/core/namespace/read.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
@@ -34,9 +35,12 @@ const DEFAULTS = {
   snapshots: 0,
   /** Share of the runs with history. */
   history: 0,
+  /** 1: the clients have a content key. */
+  encrypted: 0,
 };
 type PacksOptions = Readonly<typeof DEFAULTS>;
 
+const CIPHER = new ContentCipher(new Uint8Array(32));
 const GRACE_MS = 1_000;
 /** After the last fault, sparse packs must be gone within this time. */
 const SETTLE_MS = 60_000;
@@ -79,7 +83,7 @@ class PacksRun {
     // The leader deletes copies only on nodes that report to it.
     this.cluster.addBlockNode();
     for (let i = 0; i < mounts; i++) this.#mount(`m${i}`);
-    const blocksOf = (meta: MetaClient): BlockService => this.#ring.client(() => meta.seenIndex());
+    const blocksOf = (meta: MetaClient): BlockService => this.#blocksOf(meta);
     if (snapshots > 0) this.operator = new Operator(this.cluster, blocksOf, this.#world.random('operator'));
     const random = this.#world.random('historian');
     if (random.next() < history) this.historian = new Historian(this.cluster, blocksOf, random);
@@ -99,10 +103,15 @@ class PacksRun {
     await this.#finish();
   }
 
+  #blocksOf(meta: MetaClient): BlockService {
+    const [ring, seenIndex] = [this.#ring, (): number => meta.seenIndex()];
+    return this.#options.encrypted > 0 ? ring.encryptingClient(seenIndex, CIPHER) : ring.client(seenIndex);
+  }
+
   #mount(name: string): void {
     const { timers, logger } = this.cluster;
     const meta = this.cluster.client(name, { worksAhead: true });
-    const vfs = new Vfs({ meta, blocks: this.#ring.client(() => meta.seenIndex()), timers, logger });
+    const vfs = new Vfs({ meta, blocks: this.#blocksOf(meta), timers, logger });
     this.#clients.push(meta);
     this.#users.push(new User(vfs, this.#world.random(name)));
   }
@@ -170,7 +179,8 @@ class PacksRun {
     const unused = new Map<string, number>();
     for (const { ino } of this.#files) {
       const { chunks } = await getChunks(this.cluster.machine.store, ino, 0, 1);
-      for (const { blockId, blockLength, length } of chunks[0]?.extents.filter(isPacked) ?? []) {
+      for (const extent of chunks[0]?.extents.filter(isPacked) ?? []) {
+        const [{ blockId, blockLength }, length] = [extent, storedLength(extent)];
         unused.set(toHex(blockId), (unused.get(toHex(blockId)) ?? blockLength / 2) - length);
       }
     }
@@ -202,7 +212,11 @@ async function runPacks(world: World, options: PacksOptions): Promise<RunResult>
 export const PACKS: Simulator = {
   description: 'small files in packs, which the leader rewrites, and their past',
   defaults: DEFAULTS,
-  profiles: { packs: {}, snapshots: { snapshots: 0.5, history: 0.5, events: 24 } },
+  profiles: {
+    packs: {},
+    snapshots: { snapshots: 0.5, history: 0.5, events: 24 },
+    encrypted: { encrypted: 1, snapshots: 0.3, history: 0.5, events: 24 },
+  },
   faults: ['putFailures', 'putDelays', 'elections'],
   sizes: [
     ['mounts', [1]],

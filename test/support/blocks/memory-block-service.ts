@@ -1,7 +1,14 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { ContentCipher } from '../../../src/content/content-cipher.ts';
-import type { BlockRange, BlockService } from '../../../src/ports/block-service.ts';
+import { sealingWith } from '../../../src/content/small-files.ts';
+import {
+  type BlockName,
+  type BlockRange,
+  type BlockService,
+  idOfName,
+  isSealedPack,
+} from '../../../src/ports/block-service.ts';
 import { CheckedBuffers } from './checked-buffers.ts';
 import { blockIdOf } from './test-blocks.ts';
 
@@ -29,6 +36,7 @@ export class MemoryBlockService implements BlockService {
   putsInFlightMax = 0;
 
   readonly encryptedLength: BlockService['encryptedLength'];
+  readonly sealing: BlockService['sealing'];
   readonly #cipher: ContentCipher | undefined;
 
   /** With `cipher`, the blocks in the map are encrypted. */
@@ -37,6 +45,7 @@ export class MemoryBlockService implements BlockService {
     this.hooks = hooks;
     this.#cipher = cipher;
     this.encryptedLength = cipher && ((length) => ContentCipher.lengthOf(length));
+    this.sealing = cipher && sealingWith(cipher.secret, (...request) => this.#put(undefined, ...request));
   }
 
   /** The next put stores nothing and fails with `error`. Several calls fail several puts. */
@@ -44,18 +53,25 @@ export class MemoryBlockService implements BlockService {
     this.#failures.push(error);
   }
 
-  async put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
+  put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
+    return this.#put(this.#cipher, data, signal, onNamed);
+  }
+
+  async #put(
+    cipher: ContentCipher | undefined,
+    ...[data, signal, onNamed]: Parameters<BlockService['put']>
+  ): Promise<BlockId> {
     if (signal?.aborted) throw new FsError('EINTR');
     this.putsInFlight++;
     this.putsInFlightMax = Math.max(this.putsInFlightMax, this.putsInFlight);
     try {
       const before = blockIdOf(data);
-      onNamed?.(this.#cipher === undefined ? before : blockIdOf(this.#cipher.encrypt(data)));
+      onNamed?.(cipher === undefined ? before : blockIdOf(cipher.encrypt(data)));
       await this.hooks.beforePut?.(data);
       const failure = this.#failures.shift();
       if (failure) throw failure;
       if (blockIdOf(data) !== before) throw new Error('the data was changed during the put');
-      const block = this.#cipher?.encrypt(data) ?? data.slice();
+      const block = cipher?.encrypt(data) ?? data.slice();
       const id = blockIdOf(block);
       this.blocks.set(id, block);
       this.puts.push(id);
@@ -65,28 +81,33 @@ export class MemoryBlockService implements BlockService {
     }
   }
 
-  async read(id: BlockId, { offset, length }: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
+  async read(name: BlockName, { offset, length }: BlockRange, signal?: AbortSignal): Promise<Uint8Array> {
+    const id = idOfName(name);
     if (signal?.aborted) throw new FsError('EINTR');
     await this.hooks.beforeGet?.(id);
     this.gets.push(id);
     const block = this.blocks.get(id);
     if (!block) throw new FsError('EIO', 'no replica has this block');
-    const data = this.#cipher?.decrypt(0, block) ?? block;
-    return data.subarray(offset, offset + length);
+    return this.#contentOf(name, block).subarray(offset, offset + length);
+  }
+
+  #contentOf(name: BlockName, block: Uint8Array): Uint8Array {
+    return isSealedPack(name) ? block : (this.#cipher?.decrypt(0, block) ?? block);
   }
 
   /** What was put or read through this service counts as being in memory. */
-  peek(id: BlockId, { offset, length }: BlockRange): Uint8Array | undefined {
+  peek(name: BlockName, { offset, length }: BlockRange): Uint8Array | undefined {
+    const id = idOfName(name);
     const block = this.puts.includes(id) || this.gets.includes(id) ? this.blocks.get(id) : undefined;
-    return block && (this.#cipher?.decrypt(0, block) ?? block).subarray(offset, offset + length);
+    return block && this.#contentOf(name, block).subarray(offset, offset + length);
   }
 
-  async prefetch(id: BlockId): Promise<void> {
-    this.prefetched.push(id);
+  async prefetch(id: BlockName): Promise<void> {
+    this.prefetched.push(idOfName(id));
   }
 
-  expect(ids: readonly BlockId[]): void {
-    this.expected.push(...ids);
+  expect(ids: readonly BlockName[]): void {
+    this.expected.push(...ids.map(idOfName));
   }
 
   async close(): Promise<void> {}

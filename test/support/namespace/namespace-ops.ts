@@ -120,6 +120,7 @@ export function inline(offset: number, data: Uint8Array | string): Extent {
     blockLength: 0,
     inline: content,
     packable: undefined,
+    sealed: undefined,
   };
 }
 
@@ -139,6 +140,7 @@ export function block(
     blockLength,
     inline: EMPTY_BYTES,
     packable: undefined,
+    sealed: undefined,
   };
 }
 

@@ -4,6 +4,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { ContentCipher } from '../../../src/content/content-cipher.ts';
+import { sealedPackName } from '../../../src/ports/block-service.ts';
 import { BlockCluster } from '../../support/blocks/block-cluster.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
@@ -52,6 +53,20 @@ describe('a client that encrypts', () => {
           assert.equal(Buffer.from(data).indexOf('secret'), -1);
         }
       }
+    });
+  });
+
+  it('stores a pack of sealed pieces as it is, and never takes it for an encrypted block', async () => {
+    await withClients(async ({ timers, nodes }, client) => {
+      const id = await timers.resolve(client().sealing!.putPack(content));
+      assert.equal(id, hashBlock(content).id);
+      await timers.advance(1_000);
+      const [reader, range] = [client(), { offset: 70_000, length: 100 }];
+      const wanted = content.subarray(70_000, 70_100);
+      assert.ok(wanted.equals(await timers.resolve(reader.read(sealedPackName(id), range))));
+      assert.ok(!wanted.equals(await timers.resolve(reader.read(id, range))));
+      assert.ok(content.equals(await timers.resolve(reader.get(sealedPackName(id)))));
+      for (const { store } of nodes.values()) assert.equal(store.blocks.size, 1);
     });
   });
 

@@ -79,7 +79,8 @@ const FIELDS_OF_OPERATIONS = words(`
   CancelLock.ticket CopyRange.clearSuidSgid CopyRange.ino CopyRange.length CopyRange.offset CopyRange.source
   CopyRange.sourceOffset CopyRange.whole
   Extent.blockId Extent.blockLength Extent.blockOffset Extent.inline Extent.length
-  Extent.offset Extent.packable Fallocate.clearSuidSgid Fallocate.ino Fallocate.keepSize Fallocate.length
+  Extent.offset Extent.packable Extent.sealed
+  Fallocate.clearSuidSgid Fallocate.ino Fallocate.keepSize Fallocate.length
   Fallocate.offset Fallocate.punch Fallocate.reserve
   Link.ino Link.name Link.parent LockRange.firstHigh LockRange.firstLow
   LockRange.lastHigh LockRange.lastLow MakeNode.gid MakeNode.imported MakeNode.ino MakeNode.mode
@@ -87,7 +88,8 @@ const FIELDS_OF_OPERATIONS = words(`
   MakeNode.unnamed Op.appendExtents Op.cancelLock Op.copyRange Op.fallocate Op.link Op.makeNode Op.removeDir
   Op.removeXattr Op.rename Op.setAttr Op.setLock Op.setXattr Op.unlink Op.writeExtents RemoveDir.name
   RemoveDir.parent RemoveXattr.ino RemoveXattr.name Rename.flags Rename.name Rename.newName Rename.newParent
-  Rename.parent SetAttr.atime SetAttr.clearSuidSgid SetAttr.ctime SetAttr.gid SetAttr.ino SetAttr.mode
+  Rename.parent Sealed.length Sealed.skip
+  SetAttr.atime SetAttr.clearSuidSgid SetAttr.ctime SetAttr.gid SetAttr.ino SetAttr.mode
   SetAttr.mtime SetAttr.size SetAttr.uid SetLock.flock SetLock.ino SetLock.owner SetLock.pid SetLock.range
   SetLock.ticket SetLock.type
   SetXattr.bindsRecord SetXattr.clearSgid SetXattr.flags SetXattr.ino SetXattr.name SetXattr.value

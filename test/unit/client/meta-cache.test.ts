@@ -258,6 +258,7 @@ describe('the cache of leased metadata', () => {
       blockLength: 0,
       inline: bytes('hi'),
       packable: undefined,
+      sealed: undefined,
     };
     const commit = (edit: Partial<ContentEdit>, from: number, version: number, token?: CacheToken): void => {
       const none = { replacesAll: false, holeFrom: 0, holeTo: 0, extents: [], leftOut: false };

@@ -26,6 +26,7 @@ const inline = (content: string): Extent => ({
   blockOffset: 0,
   blockLength: 0,
   packable: undefined,
+  sealed: undefined,
   inline: bytes(content),
 });
 

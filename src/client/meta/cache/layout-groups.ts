@@ -1,13 +1,10 @@
-import { MIB, NEXT_FILES_MAX } from '../../../base/limits.ts';
+import { INLINE_BYTES_PER_REPLY_MAX, NEXT_FILES_MAX } from '../../../base/limits.ts';
 import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../core/namespace/limits.ts';
 
 export interface SizedFile {
   readonly ino: number;
   readonly bytes: number;
 }
-
-/** Content that the rows of one answer could have inline. A message has room for it. */
-const INLINE_BYTES_PER_REPLY_MAX = 6 * MIB;
 
 /** Divides files into groups whose first chunk rows fit into one answer. */
 export function layoutGroups(files: readonly SizedFile[]): number[][] {

@@ -84,7 +84,7 @@ export class Compactor {
       for (const { offset, length } of slice.buffer.runs()) {
         const chunk = chunkOf(base + offset);
         const window: Part = { ino, what: 'window', index: Math.floor((base + offset) / blockSizeBytes) };
-        if (length === blockSizeBytes || (length === attr.size && length <= inlineBytesMax)) {
+        if (length === blockSizeBytes || (length === attr.size && length <= this.#core.smallInlineBytesMax)) {
           this.#written.delete(keyOf(window));
           this.#windows.forget(ino, window.index);
         } else if (attr.size > inlineBytesMax) {

@@ -56,7 +56,7 @@ export async function joinWindow(
 /**
  * Moves the inline content of a chunk into blocks if it has more than `bytesMax` bytes. Otherwise
  * the row of a log would grow with each line. If `isFull`, packed content moves too, because the
- * limit of the row counts it as inline.
+ * limit of the row counts it as inline. So does any sealed piece, because each cut counts it again.
  */
 export async function storeInline(
   core: VfsCore,
@@ -71,7 +71,7 @@ export async function storeInline(
   const inline = chunk.extents.filter(
     (extent) => extent.blockId.length === 0 || (isFull && isPacked(extent)),
   );
-  if (totalLength(inline) <= bytesMax) return false;
+  if (totalLength(inline) <= bytesMax && !(isFull && inline.some(({ sealed }) => sealed))) return false;
   await copyExtents(core, chunk, inline, isFull);
   return true;
 }

@@ -1,6 +1,6 @@
 import type { BlockId } from '../../../base/ids.ts';
 import { blockOf } from '../../../content/extents.ts';
-import { chunkOf, endOf, extentsIn } from '../../../core/namespace/extents.ts';
+import { chunkOf, endOf, extentsIn, isCutPiece } from '../../../core/namespace/extents.ts';
 import { directoriesOf } from '../../../core/namespace/names.ts';
 import type { Attr, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
@@ -8,7 +8,8 @@ import type { OpenFile } from '../open-file.ts';
 
 /**
  * A client can read each block whose name it knows. So the copy of a range must not refer to a
- * block that has other bytes of the source, if further users or clients may read that copy.
+ * block or a sealed piece that has other bytes of the source, if further users or clients may read
+ * that copy.
  */
 
 /** Source or destination of a copy. */
@@ -54,12 +55,14 @@ export async function shareableLength(
   const extents: Extent[] = [];
   for (const index of new Set([chunkOf(start), chunkOf(end - 1)])) {
     const { chunks } = await core.meta.getChunks(source.ino, index, 1, signal);
-    extents.push(...(chunks[0]?.extents ?? []).filter(({ packable }) => packable !== true));
+    extents.push(...(chunks[0]?.extents ?? []).filter(({ packable, sealed }) => packable !== true || sealed));
   }
   const cut = new Set<BlockId | undefined>(
-    extents.filter((extent) => extent.offset < start || endOf(extent) > end).map(blockOf),
+    extents.filter((extent) => !extent.sealed && (extent.offset < start || endOf(extent) > end)).map(blockOf),
   );
   cut.delete(undefined);
-  const first = extentsIn(extents, start, end).find((extent) => cut.has(blockOf(extent)));
+  const first = extentsIn(extents, start, end).find(
+    (extent) => isCutPiece(extent) || cut.has(blockOf(extent)),
+  );
   return first === undefined ? length : first.offset - start;
 }

@@ -30,7 +30,7 @@ export async function transact(
   const { core, signal } = ctx;
   for (const change of changes) check(ctx, change);
   const written = changes.flatMap((change) => (change.type === 'write' ? [change.content] : []));
-  const { inlineBytesMax } = core.options;
+  const inlineBytesMax = core.smallInlineBytesMax;
   const inline = written.reduce((sum, { size }) => sum + (size <= inlineBytesMax ? size : 0), 0);
   const fits = inline <= VFS_INLINE_BYTES_PER_TRANSACTION_MAX && core.meta.sparesMetadata !== true;
   const inlineMax = fits ? inlineBytesMax : Math.min(inlineBytesMax, VFS_INLINE_FILE_BYTES_MIN);

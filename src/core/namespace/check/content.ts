@@ -3,7 +3,8 @@ import { BLOCK_ID_BYTES, CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockRow } from '../../../gen/ringfs/v1/rows.ts';
 import { withBit } from '../bitmap.ts';
-import { endOf } from '../extents.ts';
+import { sealProblem } from '../content.ts';
+import { endOf, storedLength } from '../extents.ts';
 import { readU32, readU64, TABLE } from '../keys.ts';
 import { EXTENTS_PER_LONG_CHUNK_MAX } from '../limits.ts';
 import { isSparse } from '../packs.ts';
@@ -77,11 +78,13 @@ export function checkChunk(ino: number, index: number, chunk: Chunk, onFinding: 
 }
 
 function extentProblem(extent: Extent): string | undefined {
+  const [wrong, length] = [sealProblem(extent), storedLength(extent)];
+  if (wrong !== undefined) return wrong;
   if (extent.blockId.length === 0) {
-    return extent.inline.length === extent.length ? undefined : 'with inline bytes of another length';
+    return extent.inline.length === length ? undefined : 'with inline bytes of another length';
   }
   if (extent.blockId.length !== BLOCK_ID_BYTES) return 'with an invalid block id';
-  return extent.blockOffset + extent.length > extent.blockLength ? 'beyond the end of its block' : undefined;
+  return extent.blockOffset + length > extent.blockLength ? 'beyond the end of its block' : undefined;
 }
 
 async function noteBlocks(
@@ -91,7 +94,8 @@ async function noteBlocks(
   writer: ScratchWriter,
 ): Promise<void> {
   const uses = new Map<string, BlockUse & { id: Uint8Array }>();
-  for (const { blockId, blockLength, length, packable } of extents) {
+  for (const extent of extents) {
+    const { blockId, blockLength, packable } = extent;
     if (blockId.length !== BLOCK_ID_BYTES) continue;
     const id = toHex(blockId);
     const use = uses.get(id) ?? {
@@ -102,7 +106,7 @@ async function noteBlocks(
       packedBytes: 0,
     };
     use.refs++;
-    if (packable === true) use.packedBytes += length;
+    if (packable === true) use.packedBytes += storedLength(extent);
     use.shortest = Math.min(use.shortest, blockLength);
     use.longest = Math.max(use.longest, blockLength);
     uses.set(id, use);

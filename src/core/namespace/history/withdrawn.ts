@@ -2,7 +2,7 @@ import { equalBytes, toBinary } from '../../../base/bytes.ts';
 import { isRegular, isSymlink } from '../../../base/posix.ts';
 import type { Withdrawn } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, Extent, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
-import { endOf, extentsIn, sliceExtent } from '../extents.ts';
+import { endOf, extentsIn, isSameExtent, sliceExtent } from '../extents.ts';
 import { inodeKey, TABLE, xattrKey, xattrNamesKey } from '../keys.ts';
 import { rowsOfInode } from '../purge/scans.ts';
 import { ATTR, CHUNK, XATTR, XATTR_NAMES } from '../rows.ts';
@@ -60,9 +60,7 @@ async function hasLostContent(
 function isPartOf(old: Extent, extents: readonly Extent[]): boolean {
   let found = 0;
   for (const now of extentsIn(extents, old.offset, endOf(old))) {
-    const before = sliceExtent(old, now.offset, endOf(now));
-    if (!equalBytes(before.blockId, now.blockId) || !equalBytes(before.inline, now.inline)) return false;
-    if (now.blockId.length > 0 && before.blockOffset !== now.blockOffset) return false;
+    if (!isSameExtent(sliceExtent(old, now.offset, endOf(now)), now)) return false;
     found += now.length;
   }
   return found === old.length;

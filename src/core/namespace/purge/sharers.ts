@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, toBinary } from '../../../base/bytes.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
-import { isPacked } from '../extents.ts';
+import { isCutPiece, isPacked, storedLength } from '../extents.ts';
 import { numberOfKey, TABLE } from '../keys.ts';
 import { rowHash } from '../row-hash.ts';
 import { CHUNK } from '../rows.ts';
@@ -13,7 +13,8 @@ import { allChunks, extentsInBlocks, isWhole, type Piece, rowsOfInode } from './
 class BlockPieces {
   readonly #pieces = new Map<string, Piece[]>();
 
-  add({ blockId, blockOffset, length }: Extent): void {
+  add(extent: Extent): void {
+    const [{ blockId, blockOffset }, length] = [extent, storedLength(extent)];
     const pieces = this.of(blockId);
     if (!pieces.some((known) => known.blockOffset === blockOffset && known.length === length)) {
       pieces.push({ blockOffset, length });
@@ -28,7 +29,7 @@ class BlockPieces {
   /** A pack can be rewritten without its other bytes. Any other block stays whole. */
   areKeptBy(extent: Extent): boolean {
     const overlaps = ({ blockOffset, length }: Piece): boolean =>
-      blockOffset < extent.blockOffset + extent.length && extent.blockOffset < blockOffset + length;
+      blockOffset < extent.blockOffset + storedLength(extent) && extent.blockOffset < blockOffset + length;
     return this.of(extent.blockId).some((piece) => !isPacked(extent) || overlaps(piece));
   }
 }
@@ -92,11 +93,12 @@ export async function sharersOf(
   return sharers;
 }
 
-/** Whether a file of the present keeps a block of which it has overwritten or cut off a part. */
+/** Whether a present file keeps a block or piece of which it has overwritten or cut off a part. */
 export async function hasOverwrittenBytes(source: RowSource, ino: number): Promise<boolean> {
   const pieces = new BlockPieces();
   const blocks = new Map<string, Extent>();
   for await (const [, value] of rowsOfInode(source, TABLE.chunk, ino)) {
+    if (CHUNK.decode(value).extents.some(isCutPiece)) return true;
     for (const extent of extentsInBlocks(value).filter((each) => !isPacked(each))) {
       pieces.add(extent);
       blocks.set(toBinary(extent.blockId), extent);

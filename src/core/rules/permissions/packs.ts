@@ -1,5 +1,6 @@
 import { equalBytes } from '../../../base/bytes.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import { storedLength } from '../../namespace/extents.ts';
 import { blockKey } from '../../namespace/keys.ts';
 import { getFileStarts } from '../../namespace/read.ts';
 import { BLOCK } from '../../namespace/rows.ts';
@@ -18,7 +19,7 @@ export async function mayReadPack(key: KeyRights, source: RowSource, id: Uint8Ar
   }
   let end = 0;
   for (const part of parts.sort((a, b) => a.blockOffset - b.blockOffset)) {
-    if (part.blockOffset <= end) end = Math.max(end, part.blockOffset + part.length);
+    if (part.blockOffset <= end) end = Math.max(end, part.blockOffset + storedLength(part));
   }
   return end >= length;
 }

@@ -177,7 +177,22 @@ export interface Extent {
    * The bytes may lie in a pack: a block that several files share. Such an extent has the limits of
    * an inline one and is never merged. So either form can stand for the other.
    */
-  packable?: boolean | undefined;
+  packable?:
+    | boolean
+    | undefined;
+  /**
+   * From level 7. `inline`, or the pack from `block_offset` on, has an encrypted piece, and the
+   * extent is a part of its content. Such an extent is never merged.
+   */
+  sealed?: Sealed | undefined;
+}
+
+/** A piece can only be decrypted as a whole. So each part of a cut extent keeps all of it. */
+export interface Sealed {
+  /** bytes of the piece's content before the extent */
+  skip: number;
+  /** stored bytes of the piece */
+  length: number;
 }
 
 /** Extents of one 64 MiB chunk of a file, sorted by offset and without overlap. Also the chunk row. */
@@ -1981,6 +1996,7 @@ function createBaseExtent(): Extent {
     blockLength: 0,
     inline: new Uint8Array(0),
     packable: undefined,
+    sealed: undefined,
   };
 }
 
@@ -2006,6 +2022,9 @@ export const Extent: MessageFns<Extent> = {
     }
     if (message.packable !== undefined) {
       writer.uint32(56).bool(message.packable);
+    }
+    if (message.sealed !== undefined) {
+      Sealed.encode(message.sealed, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -2077,6 +2096,71 @@ export const Extent: MessageFns<Extent> = {
             }
 
             message.packable = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.sealed = Sealed.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSealed(): Sealed {
+  return { skip: 0, length: 0 };
+}
+
+export const Sealed: MessageFns<Sealed> = {
+  encode(message: Sealed, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.skip !== 0) {
+      writer.uint32(8).uint32(message.skip);
+    }
+    if (message.length !== 0) {
+      writer.uint32(16).uint32(message.length);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Sealed {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSealed();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.skip = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.length = reader.uint32();
             continue;
           }
         }

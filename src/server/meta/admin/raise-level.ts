@@ -1,6 +1,7 @@
-import { LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
+import { hasPieces, knowsPieces, LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { ServerLevel, UpgradeReply, UpgradeRequest } from '../../../gen/ringfs/v1/admin.ts';
+import type { Session } from '../leader/sessions/sessions.ts';
 import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 
@@ -8,6 +9,7 @@ export interface RaiseLevelComponents {
   readonly replica: Replica;
   /** The block nodes that are not removed, with the highest level that each has reported. */
   readonly blockNodes: () => Promise<readonly ServerLevel[]>;
+  readonly sessions: () => Iterable<Session>;
 }
 
 type Result = NonNullable<UpgradeReply['result']>;
@@ -22,7 +24,8 @@ export async function raiseLevel(
 ): Promise<Result> {
   const { replica } = components;
   await replica.readBarrier();
-  const before = levelOf(await readCluster(replica.state));
+  const cluster = await readCluster(replica.state);
+  const before = levelOf(cluster);
   const target = replica.levelMaxOf(replica.id) ?? LEVEL_MAX;
   const servers = await serverLevels(components);
   if (dryRun || before >= target) return { $case: 'levels', value: { before, level: before, servers } };
@@ -37,7 +40,18 @@ export async function raiseLevel(
       value: `no word from ${names(silent)}; start or remove what is down, or use --force`,
     };
   }
+  const outdated = (): Session[] =>
+    hasPieces(cluster, target) ? [...components.sessions()].filter((it) => it.link && !knowsPieces(it)) : [];
+  const clients = outdated().map(({ name }) => name);
+  if (clients.length > 0) {
+    return {
+      $case: 'refused',
+      value: `an encrypted cluster at level ${target} refuses older clients; upgrade or stop ${clients.join(', ')}`,
+    };
+  }
   await proposeCommand(replica, { $case: 'raiseLevel', value: { level: target } });
+  // These have connected meanwhile. Their next hello is refused.
+  for (const { link } of outdated()) link?.close();
   return { $case: 'levels', value: { before, level: levelOf(await readCluster(replica.state)), servers } };
 }
 

@@ -3,6 +3,7 @@ import {
   CHUNK_SIZE_BYTES,
   CHUNKS_PER_REPLY_MAX,
   FILE_SIZE_BYTES_MAX,
+  INLINE_BYTES_PER_REPLY_MAX,
   NEXT_FILES_BYTES_MAX,
 } from '../../../base/limits.ts';
 import { getFileStarts, nextChunks, getChunks as readChunks } from '../../../core/namespace/read.ts';
@@ -67,7 +68,13 @@ export async function layoutsIn(rows: RowSource, request: GetChunksRequest): Pro
     read(rows, request.ino, request.first, request.count),
     getFileStarts(rows, request.nextFiles),
   ]);
-  return { chunks, attr, leased: false, nextFiles };
+  // The client judges by the sizes of the files, but cut pieces take more than that.
+  let bytes = 0;
+  const fitting = nextFiles.filter(({ chunk }) => {
+    for (const { inline } of chunk?.extents ?? []) bytes += inline.length;
+    return bytes <= INLINE_BYTES_PER_REPLY_MAX;
+  });
+  return { chunks, attr, leased: false, nextFiles: fitting };
 }
 
 /**

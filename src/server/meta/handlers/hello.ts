@@ -2,7 +2,7 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
 import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
-import { LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
+import { hasPieces, knowsPieces, LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
 import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
@@ -19,14 +19,19 @@ export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): voi
 }
 
 /**
- * Throws FsError EPROTO if the client wants a session, and is older than the last release. RingFS
- * 0.4.0 tells no level, but it is the first release that sends `finishesReleases`.
+ * Throws FsError EPROTO if the client wants a session, and is older than the last release or than
+ * the encrypted files. RingFS 0.4.0 tells no level, but it is the first release that sends
+ * `finishesReleases`.
  */
-export function checkRelease({ observer, levelMax, finishesReleases }: Hello): void {
+export function checkRelease(hello: Hello, cluster: ClusterRow | undefined): void {
+  const { observer, levelMax, finishesReleases } = hello;
   if (observer) return;
   const told = levelMax ?? (finishesReleases === true ? LEVEL.readmission : undefined);
   const refusal = releaseRefusal('this client', told);
   if (refusal !== undefined) throw new FsError('EPROTO', refusal);
+  if (!knowsPieces(hello) && hasPieces(cluster)) {
+    throw new FsError('EPROTO', 'this encrypted cluster needs RingFS 0.5.0 or later: upgrade this client');
+  }
 }
 
 const MISMATCHES: Readonly<Record<Mismatch, string>> = {

@@ -1,17 +1,17 @@
 import { EMPTY_BYTES, toHex } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { BlockId } from '../../../base/ids.ts';
-import { isPacked } from '../../../core/namespace/extents.ts';
+import { isPacked, storedLength } from '../../../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 
-/** The bytes of an extent in a pack. Throws FsError EIO, ETIMEDOUT. */
+/** The stored bytes of an extent in a pack. Throws FsError EIO, ETIMEDOUT. */
 export async function readPacked(
   blocks: BlockService,
   extent: Extent,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const { blockId, blockOffset, length } = extent;
+  const [{ blockId, blockOffset }, length] = [extent, storedLength(extent)];
   const data = await blocks.read(toHex(blockId) as BlockId, { offset: blockOffset, length }, signal);
   // The length of a block in the rows is only the word of a client.
   if (data.length !== length) throw new FsError('EIO', 'an extent reaches beyond the end of its pack');

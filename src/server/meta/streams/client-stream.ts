@@ -1,6 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { CALLS_IN_FLIGHT_MAX } from '../../../base/limits.ts';
 import type { RequestStats } from '../../../base/request-stats.ts';
+import { hasPieces, knowsPieces } from '../../../core/namespace/level.ts';
 import {
   accessRefusal,
   META_ACCESS,
@@ -333,7 +334,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   async #hello(hello: Hello): Promise<ReplyBody> {
     const { server } = this.#c;
     const cluster = await server.cluster();
-    checkRelease(hello);
+    checkRelease(hello, cluster);
     checkCluster(hello, cluster);
     await this.#identify(hello);
     // A relay that is opened now would never be closed, and its hello would take the session.
@@ -360,6 +361,11 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (this.#attached !== undefined && this.#attached.session.id !== id) this.#detach();
     this.#observer = false;
     this.#attached = { lead, session: lead.sessions.attach(id, this, hello) };
+    if (!knowsPieces(hello) && hasPieces(await server.cluster())) {
+      // The level was raised during the hello.
+      this.close();
+      this.#checkOpen();
+    }
     const quotas = lead.quotas.isEnforcing && { hasQuotas: true };
     return { $case: 'hello', value: { ...helloReply(server, id, cluster), ...quotas } };
   }

@@ -313,7 +313,7 @@ describe('a limit of memory', () => {
 });
 
 describe('values in an encrypted cluster', () => {
-  it('are never inside the metadata', async () => {
+  it('are sealed inside the metadata', async () => {
     const fixture = new RedisFixture(
       undefined,
       new Cluster(undefined, new ContentCipher(new Uint8Array(32))),
@@ -326,8 +326,13 @@ describe('values in an encrypted cluster', () => {
       keys.map(({ file }) => fixture.own.meta.getChunks(file.ino as Ino, 0, 1)),
     );
     assert.deepEqual(
-      layouts.map(({ chunks }) => chunks[0]?.extents.map(({ inline }) => inline.length)),
-      [[0], [0]],
+      layouts.map(({ chunks }) =>
+        chunks[0]?.extents.map(({ inline, sealed }) => [
+          Buffer.from(inline).includes('secret'),
+          sealed?.length,
+        ]),
+      ),
+      [[[false, 40]], [[false, 40]]],
     );
   });
 });

@@ -54,7 +54,8 @@ export class Packer {
   pack(batches: readonly BatchBody[]): Promise<BatchBody[]> | undefined {
     const changes = batches.flatMap((batch) => batch.changes);
     const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
-    const bytes = totalLength(extents);
+    assert(!this.#c.blocks.sealing || extents.every(({ sealed }) => sealed), 'a pack has no plain content');
+    const bytes = totalLength(extents.map(({ inline }) => inline));
     if (bytes <= (this.#c.sparesMetadata() ? 0 : INLINE_BYTES_MAX) || !this.ready) return undefined;
     return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
       batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
@@ -104,7 +105,9 @@ const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting
 
 export function packableBytesOf(ops: readonly Op[]): number {
   let bytes = 0;
-  for (const op of ops) for (const extent of extentsSentBy(op)) if (isWaiting(extent)) bytes += extent.length;
+  for (const op of ops) {
+    for (const extent of extentsSentBy(op)) if (isWaiting(extent)) bytes += extent.inline.length;
+  }
   return bytes;
 }
 

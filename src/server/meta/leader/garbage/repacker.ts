@@ -36,7 +36,8 @@ class NewPack {
     return this.length >= REPACK_BYTES_MAX || this.parts.length >= FILES_PER_PACK_MAX;
   }
 
-  add(ino: number, { blockId, blockOffset, length }: Extent, data: Uint8Array): void {
+  add(ino: number, { blockId, blockOffset }: Extent, data: Uint8Array): void {
+    const { length } = data;
     if (this.files.at(-1)?.ino !== ino) this.files.push({ ino, ranges: [] });
     this.files.at(-1)?.ranges.push({ blockId, blockOffset, length, newOffset: this.length });
     this.parts.push(data);

@@ -1,7 +1,7 @@
 import { concatBytes, toBinary, toHex } from '../../../../base/bytes.ts';
 import type { BlockId } from '../../../../base/ids.ts';
 import { storePack } from '../../../../content/block-upload.ts';
-import { isPacked } from '../../../../core/namespace/extents.ts';
+import { isPacked, storedRange } from '../../../../core/namespace/extents.ts';
 import { blockIdOfHoldKey } from '../../../../core/namespace/history/keys.ts';
 import { lifetimeOf } from '../../../../core/namespace/history/lifetime.ts';
 import { readRow } from '../../../../core/namespace/history/read.ts';
@@ -79,12 +79,13 @@ export class PackEraser {
     for await (const page of allChunks(this.#c.replica.state)) {
       this.#c.signal.throwIfAborted();
       for (const [key, value] of page) {
-        for (const { blockId, blockLength, blockOffset, length } of extentsInBlocks(value).filter(isPacked)) {
+        for (const extent of extentsInBlocks(value).filter(isPacked)) {
+          const { blockId, blockLength } = extent;
           if (sliceOf(blockId) < from || sliceOf(blockId) >= to) continue;
           const id = toBinary(blockId);
           const use = uses.get(id) ?? { blockId: blockId.slice(), blockLength, pieces: [], keys: [] };
           uses.set(id, use);
-          use.pieces.push({ blockOffset, length });
+          use.pieces.push(storedRange(extent));
           if (use.keys.at(-1) !== key) use.keys.push(key);
           count++;
         }

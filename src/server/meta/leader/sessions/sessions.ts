@@ -88,6 +88,8 @@ export interface Session extends NamedSession {
   lends?: boolean;
   /** It can hold a directory whose files stay lent. */
   lendsFiles?: boolean;
+  /** The highest level that it has told in its last hello. */
+  levelMax?: number | undefined;
   /** It has said hello to this leader. */
   wasAttached?: true;
   /** The subdirectories that its mount points show. */
@@ -279,7 +281,11 @@ export class SessionTable {
       takesTurns = false,
       lends = false,
       lendsFiles = false,
-    }: Pick<Hello, 'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns'>,
+      levelMax,
+    }: Pick<
+      Hello,
+      'client' | 'levelMax' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns'
+    >,
   ): Session {
     const session = this.#ensure(id);
     this.#setAbsence(session, undefined);
@@ -291,6 +297,7 @@ export class SessionTable {
     session.restingPings = 0;
     session.lends = lends;
     session.lendsFiles = lends && lendsFiles;
+    session.levelMax = levelMax;
     session.wasAttached = true;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;

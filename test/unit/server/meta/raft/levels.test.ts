@@ -32,7 +32,7 @@ async function started(level: number) {
     const replica = await cluster.elect();
     await pass(1000);
     return await cluster.during(
-      raiseLevel({ replica, blockNodes: async () => nodes }, { dryRun: false, force }),
+      raiseLevel({ replica, blockNodes: async () => nodes, sessions: () => [] }, { dryRun: false, force }),
       'an upgrade',
     );
   };
