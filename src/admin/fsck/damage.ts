@@ -1,4 +1,5 @@
 import { toHex } from '../../base/bytes.ts';
+import { BLOCK_ID_BYTES } from '../../base/limits.ts';
 import {
   type Scratch,
   ScratchWriter,
@@ -43,7 +44,6 @@ export interface DamagedFile {
 
 const BLOCK = 1;
 const RANGE = 2;
-const ID_BYTES = 32;
 
 type BlockRecord = Omit<DamagedBlock, 'id'>;
 interface RangeRecord {
@@ -135,15 +135,15 @@ async function* usesOf(
 ): AsyncIterableIterator<{ ino: number; chunk: number }> {
   const range = { gte: useKey(id, 0), lt: useKey(id, Number.MAX_SAFE_INTEGER) };
   for await (const [key] of sorted.scan(range)) {
-    yield { ino: readU64(key, 1 + ID_BYTES), chunk: readU32(key, 1 + ID_BYTES + 8) };
+    yield { ino: readU64(key, 1 + BLOCK_ID_BYTES), chunk: readU32(key, 1 + BLOCK_ID_BYTES + 8) };
   }
 }
 
 function useKey(id: Uint8Array, ino: number): Uint8Array {
-  const key = new Uint8Array(1 + ID_BYTES + 8);
+  const key = new Uint8Array(1 + BLOCK_ID_BYTES + 8);
   key[0] = TAG.blockUse;
   key.set(id, 1);
-  key.set(scratchKey(0, [ino]).subarray(1), 1 + ID_BYTES);
+  key.set(scratchKey(0, [ino]).subarray(1), 1 + BLOCK_ID_BYTES);
   return key;
 }
 

@@ -1,6 +1,6 @@
 import { TaskGroup } from '../../base/async.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX, MIB } from '../../base/limits.ts';
+import { BLOCK_ID_BYTES, FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX, MIB } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
 import { holdsByBlock } from '../../core/namespace/check/content.ts';
 import type { Finding } from '../../core/namespace/check/finding.ts';
@@ -69,7 +69,6 @@ export interface FsckResult {
   readonly damagedInSnapshots: number;
 }
 
-const ID_BYTES = 32;
 /** Blocks that are checked at a time, and their bytes if they are read. */
 const PAGE_BLOCKS = 4096;
 const PAGE_BYTES = 512 * MIB;
@@ -269,7 +268,7 @@ async function* referenced(
   });
   const uses = fold(
     taggedRows(sorted, rangeOf(TAG.blockUse)),
-    ID_BYTES,
+    BLOCK_ID_BYTES,
     () => ({ length: 0 }),
     (sum, { value }) => {
       sum.length = Math.max(sum.length, readU32(value, 8));

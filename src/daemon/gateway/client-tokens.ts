@@ -12,7 +12,7 @@ import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX, TOKEN_CLIENTS_PAUSE_MS 
 import { LiveGroups, type LiveGroupsComponents } from './live-groups.ts';
 
 interface ClientTokensComponents extends LiveGroupsComponents {
-  readonly keys: Pick<KeyRing, 'principalOfToken' | 'tokenOf'>;
+  readonly keys: Pick<KeyRing, 'clusterKey'>;
   /** Asks the leader for all clients. Rejects if none answers in time. */
   readonly list: () => Promise<readonly ClientState[]>;
 }
@@ -58,7 +58,7 @@ export class ClientTokens implements Tokens {
   }
 
   ownerOf(token: string): Principal | undefined {
-    return this.#c.keys.principalOfToken(token);
+    return this.#c.keys.clusterKey?.principalOfToken(token);
   }
 
   /** The tokens and the rights of the client with this name. Throws FsError EAGAIN. */
@@ -69,7 +69,7 @@ export class ClientTokens implements Tokens {
     if (rights === undefined || rights.suspended === true) return undefined;
     const tokens = credentialsOf(rights)
       .filter(({ isToken }) => isToken !== false)
-      .flatMap(({ keyId }) => this.#c.keys.tokenOf({ role: 'client', name, keyId }) ?? []);
+      .flatMap(({ keyId }) => this.#c.keys.clusterKey?.tokenOf({ role: 'client', name, keyId }) ?? []);
     return { tokens, rights: tokenRights(await this.#groups.of(rights)) };
   }
 

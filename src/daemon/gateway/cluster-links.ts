@@ -15,7 +15,7 @@ const KNOWN_MAX = 1_000;
 const ID_BYTES = 8;
 
 interface ClusterLinksComponents {
-  readonly keys: Pick<KeyRing, 'clusterKey' | 'tokenOf'>;
+  readonly keys: Pick<KeyRing, 'clusterKey'>;
   readonly tokens: Tokens;
   readonly timers: Timers;
   /** Throws FsError if the leader refuses, and another error if none answers in time. */
@@ -66,7 +66,7 @@ export class ClusterLinks implements LinkRecords {
     const state = links.find(({ link }) => link?.id === id && latestMs < link.expiresSec * 1000);
     if (state?.link === undefined) return undefined;
     const { maker: name, keyId } = state.link;
-    const maker = await tokens.find(keys.tokenOf({ role: 'client', name, keyId }) ?? '');
+    const maker = await tokens.find(keys.clusterKey?.tokenOf({ role: 'client', name, keyId }) ?? '');
     return maker && { ...state, identity: maker.identity };
   }
 

@@ -39,7 +39,7 @@ export function gatewayOptionsOf(
       'give it an address with --http-listen, --s3-listen or --redis-listen',
     );
   }
-  if (values.httpLogin === true && keys?.hasClusterKey !== true) {
+  if (values.httpLogin === true && keys?.clusterKey === undefined) {
     throw usageError('--http-login needs the key of the cluster, which proves tokens', 'name it with --key');
   }
   if (listen !== 'none' && !isLoopback(listen) && values.httpLogin !== true && values.insecure !== true) {

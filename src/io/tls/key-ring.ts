@@ -64,24 +64,9 @@ export class KeyRing implements TransportKeys {
     return this.#problem;
   }
 
-  /** Whether the file has the key of the cluster. */
-  get hasClusterKey(): boolean {
-    return this.#loaded.clusterKey !== undefined;
-  }
-
   /** Undefined if the file has the key of a client. */
   get clusterKey(): ClusterKey | undefined {
     return this.#loaded.clusterKey;
-  }
-
-  /** The client that a token was made for. Undefined if the key of the cluster has not made it. */
-  principalOfToken(token: string): Principal | undefined {
-    return this.#loaded.clusterKey?.principalOfToken(token);
-  }
-
-  /** The token of a client. Undefined without the key of the cluster. */
-  tokenOf(client: Principal): string | undefined {
-    return this.#loaded.clusterKey?.tokenOf(client);
   }
 
   get contentKey(): ContentKey | undefined {

@@ -5,7 +5,7 @@ import { describeMount } from '../../../mount/local-mounts.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
 import { type ChosenCluster, chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
-import { findAddresses, findServers } from '../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { NodeClient } from '../../admin/node-client.ts';
 import { deferred } from '../../base/async.ts';
@@ -139,9 +139,7 @@ export async function runKeeper(
 ): Promise<void> {
   requireRoot();
   const cluster = await chosenCluster(named);
-  const source = findServers(cluster)
-    .map(({ address }) => address)
-    .join(',');
+  const source = findAddresses(cluster).join(',');
   const [logger, mountPoint] = [driverLogger(), mountPointOf(directory)];
   using locks = new VolumeLocks(mountPoint);
   using _locks = keeping(locks, logger);

@@ -44,7 +44,12 @@ describe('the token of a client', () => {
       if (!answers) throw new Error('no answer');
       return clients;
     };
-    const tokens = new ClientTokens({ keys: OLD, timers, list, accountsOf: async () => new Map() });
+    const tokens = new ClientTokens({
+      keys: { clusterKey: OLD },
+      timers,
+      list,
+      accountsOf: async () => new Map(),
+    });
     const token = OLD.tokenOf(ALICE);
     const ofName = {
       name: 'alice.x',

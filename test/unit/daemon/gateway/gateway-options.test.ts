@@ -14,7 +14,7 @@ const PROTOCOLS = ['--s3-listen=127.0.0.1:9000', '--redis-listen=localhost:6379'
 const aloneWith = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
   gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined);
 
-const KEYS = { hasClusterKey: true } as KeyRing;
+const KEYS = { clusterKey: {} } as KeyRing;
 
 const withKey = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
   gatewayOptionsOf(
