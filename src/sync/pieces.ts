@@ -10,6 +10,8 @@ export interface Piece {
   readonly id: string;
 }
 
+export type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
 const ID_BYTES = 16;
 const ROW_BYTES = ID_BYTES + 4;
 
@@ -49,7 +51,7 @@ export function pieceLength(data: Uint8Array, length = data.length): number {
 }
 
 /** Cuts content into pieces. A piece is valid until the next one is requested. */
-export async function* cutIntoPieces(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+export async function* cutIntoPieces(content: Parts): AsyncGenerator<Uint8Array, void> {
   const buffer = new Uint8Array(2 * PIECE_BYTES_MAX);
   let length = 0;
   for await (const data of content) {
@@ -108,14 +110,12 @@ export class Digester {
     }
   }
 
-  async *through(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  async *through(content: Parts): AsyncGenerator<Uint8Array, void> {
     for await (const { data } of this.pieces(content)) yield data;
   }
 
   /** The pieces of a large file. The data of each is valid until the next one is requested. */
-  async *pieces(
-    content: AsyncIterable<Uint8Array>,
-  ): AsyncGenerator<{ readonly piece: Piece; readonly data: Uint8Array }, void> {
+  async *pieces(content: Parts): AsyncGenerator<{ readonly piece: Piece; readonly data: Uint8Array }, void> {
     for await (const data of this.#large ? cutIntoPieces(content) : content) {
       this.#update(data);
       const id = this.#large ? pieceId(data) : '';
@@ -159,7 +159,7 @@ export function decodePieces(text: string): Piece[] {
 }
 
 /** The hash that the index has of a content. */
-export async function hashOf(content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {
+export async function hashOf(content: Parts): Promise<string> {
   const hash = createHash('sha256');
   for await (const data of content) hash.update(data);
   return hash.digest('hex');

@@ -4,10 +4,10 @@ import { versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
 import type { LocalFolder, StagedFile } from '../ports/local-folder.ts';
-import { blockPartsOf, type SharedRange, sharedRanges } from './blocks.ts';
+import { type BlockPart, blockPartsOf, type SharedRange, sharedRanges } from './blocks.ts';
 import type { RemoteEntry, SyncedEntry } from './entries.ts';
 import { PIECED_FILE_BYTES_MIN } from './limits.ts';
-import { type ContentDigest, Digester, decodePieces, type Piece, pieceId } from './pieces.ts';
+import { type ContentDigest, Digester, decodePieces, type Parts, type Piece, pieceId } from './pieces.ts';
 
 interface Components {
   readonly files: Files;
@@ -26,11 +26,32 @@ export interface Received {
  * `old` is the row of the local file at `path`. Content that this file has is not fetched.
  */
 export async function receive(
-  { files, local }: Components,
+  c: Components,
   path: string,
   remote: RemoteEntry,
   old?: SyncedEntry,
 ): Promise<Received> {
+  const digester = new Digester(remote.size, old?.size);
+  const stage: Stage = (content) => c.local.stage(path, digester.through(content), remote);
+  const { staged, blocks } =
+    remote.size < PIECED_FILE_BYTES_MIN
+      ? { staged: await stage([await c.files.readListed(remote.version)]), blocks: undefined }
+      : await stageLarge(c, { path, remote, old }, stage);
+  const containsOld = old?.hash !== undefined && digester.startHash === old.hash;
+  return { staged, content: { ...digester.result(), ...(blocks && { blocks }) }, containsOld };
+}
+
+type Stage = (content: Parts) => Promise<StagedFile>;
+
+async function stageLarge(
+  { files, local }: Components,
+  {
+    path,
+    remote,
+    old,
+  }: { readonly path: string; readonly remote: RemoteEntry; readonly old: SyncedEntry | undefined },
+  stage: Stage,
+): Promise<{ readonly staged: StagedFile; readonly blocks: BlockPart[] | undefined }> {
   await using file = await files.open(path);
   const check = async (): Promise<void> => {
     if (versionOf(await file.attributes()) !== remote.version) {
@@ -38,14 +59,13 @@ export async function receive(
     }
   };
   await check();
-  const blocks = remote.size < PIECED_FILE_BYTES_MIN ? undefined : await blockPartsOf(file, remote);
-  const digester = new Digester(remote.size, old?.size);
+  const blocks = await blockPartsOf(file, remote);
   const ranges = blocks && old?.blocks && sharedRanges(old.blocks, blocks);
-  const content =
+  const staged = await stage(
     ranges === undefined || old?.pieces === undefined
       ? file.stream(0, remote.size)
-      : assembled(file, remote.size, ranges, new OldFile(local, path, decodePieces(old.pieces)));
-  const staged = await local.stage(path, digester.through(content), remote);
+      : assembled(file, remote.size, ranges, new OldFile(local, path, decodePieces(old.pieces))),
+  );
   try {
     // Programs may write to the file in place. Then the bytes that were read belong to no version.
     await check();
@@ -53,8 +73,7 @@ export async function receive(
     await local.discard(staged);
     throw thrown;
   }
-  const containsOld = old?.hash !== undefined && digester.startHash === old.hash;
-  return { staged, content: { ...digester.result(), ...(blocks && { blocks }) }, containsOld };
+  return { staged, blocks };
 }
 
 async function* assembled(

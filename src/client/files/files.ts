@@ -19,7 +19,7 @@ import { optionsOfCopy } from './copy-file.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
-import { type ListedFile, prefetching, type WillRead } from './listed-reads.ts';
+import { type ListedFile, prefetching, readListed, type WillRead } from './listed-reads.ts';
 import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { ownFolder } from './own-folder.ts';
@@ -246,6 +246,15 @@ export class Files {
     willRead?: WillRead<E>,
   ): AsyncGenerator<E, void> {
     return prefetching(this.#tree.files, entries, willRead);
+  }
+
+  /**
+   * See `readListed`.
+   *
+   * @internal
+   */
+  readListed(version: string): Promise<Uint8Array> {
+    return readListed(this.#tree, version);
   }
 
   /**

@@ -1,6 +1,10 @@
-import { BLOCK_SIZE_BYTES_MAX, NEXT_FILES_MAX } from '../../base/limits.ts';
+import { assert } from '../../base/assert.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, NEXT_FILES_MAX } from '../../base/limits.ts';
 import type { WholeFiles } from '../../ports/whole-files.ts';
-import type { FileInfo } from './file-info.ts';
+import { type FileInfo, inoOfVersion, versionOf } from './file-info.ts';
+import { countRead, type Tree } from './tree.ts';
 
 /** The start of a file that is fetched. The stream of a larger file fetches the rest. */
 const FILE_BYTES_MAX = BLOCK_SIZE_BYTES_MAX;
@@ -62,4 +66,19 @@ async function* groupsOf<E extends ListedFile>(
     throw error;
   }
   yield group;
+}
+
+/**
+ * One version of a file that fits into a chunk. `version` must come from a listing of this tree.
+ * Blocks never change, so one layout is all that the read needs. Throws EAGAIN or ESTALE if the
+ * file has changed or gone.
+ */
+export async function readListed(tree: Tree, version: string): Promise<Uint8Array> {
+  const { attr, chunks } = await tree.meta.getChunks(inoOfVersion(version) as Ino, 0, 1);
+  if (attr.nlink === 0 || versionOf(attr) !== version) throw new FsError('EAGAIN', 'the file has changed');
+  assert(attr.size <= CHUNK_SIZE_BYTES, 'one row has all extents');
+  countRead(tree, attr.parent);
+  tree.files.load?.read(tree.user, attr.parent, attr.size);
+  tree.files.noteRead(attr);
+  return await tree.files.readWhole({ size: attr.size, extents: chunks[0]?.extents ?? [] });
 }

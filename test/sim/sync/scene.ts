@@ -132,6 +132,18 @@ export class Scene {
     return tree;
   }
 
+  /** Deletes the links of this name in the cluster. One that loops reaches no machine. */
+  async deleteLinks(name: string): Promise<number> {
+    let count = 0;
+    for (const [path, { type, content }] of await this.dump()) {
+      if (type !== 'symlink' || !path.includes(name)) continue;
+      this.users.seen.add(content);
+      await this.#shared.remove(path);
+      count++;
+    }
+    return count;
+  }
+
   pick<T>(items: readonly T[]): T {
     return items[this.luck.below(items.length)]!;
   }

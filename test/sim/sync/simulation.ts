@@ -69,6 +69,7 @@ async function becomeQuiet(scene: Scene): Promise<void> {
   for (let round = 0; round < QUIET_ROUNDS_MAX; round++) {
     let changes = 0;
     problems = '';
+    changes += await scene.deleteLinks(IGNORE_FILE);
     for (const machine of scene.machines) {
       const result = await scene.sync(machine, true);
       const patterns = [...machine.folder.nodes.keys()].filter((path) => path.includes(IGNORE_FILE));

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { readFileSync, utimesSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { MIB } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type BlockPart, sharedRanges } from '../../../src/sync/blocks.ts';
 import { Cluster } from '../../support/mount/vfs-fixture.ts';
 import { DiskLaptop } from '../../support/sync/disk-laptop.ts';
-import { type Laptop, laptops } from '../../support/sync/laptop.ts';
+import { Laptop, laptops } from '../../support/sync/laptop.ts';
 
 /** Three blocks. It is text, because the folder in memory stores text. */
 const TEXT = Buffer.from(seededRandom(1).bytes(9 * MIB)).toString('base64');
@@ -22,6 +23,44 @@ async function fetched(laptop: Laptop, wanted: string): Promise<number> {
   assert.ok(laptop.folder.nodes.get('large')?.content === wanted, 'the content is right');
   return [...new Set([...gets, ...prefetched])].reduce((sum, id) => sum + blocks.get(id)!.length, 0);
 }
+
+describe('a tree of small files', () => {
+  it('is sent in a few commits, and fetched without a call by name', async (t) => {
+    const cluster = new Cluster();
+    const [a, b] = [new Laptop(cluster), new Laptop(cluster)];
+    await a.files.mkdir('/shared');
+    for (let i = 0; i < 200; i++) a.folder.write(`${i % 2}/${i}`, `text ${i}`);
+    let commits = 0;
+    // Changes gather while a commit is under way.
+    cluster.meta.hooks.beforeCommit = async () => {
+      commits++;
+      await setImmediate();
+    };
+    await a.run();
+    assert.ok(commits <= 20, `${commits} commits`);
+    const [open, prefetch] = [t.mock.method(b.mount.vfs, 'open'), t.mock.method(b.mount.vfs, 'prefetch')];
+    await b.run();
+    assert.deepEqual(b.folder.tree(), a.folder.tree());
+    assert.equal(open.mock.callCount(), 0);
+    assert.equal(prefetch.mock.calls.flatMap((call) => call.arguments[0]).length, 200);
+  });
+
+  it('gets the new content of a file that is overwritten or replaced after the scan', async () => {
+    const [a, b] = await laptops();
+    for (const name of ['replaced', 'written']) await a.files.write(`/shared/${name}`, 'old');
+    await using replaced = await a.files.open('/shared/replaced');
+    const prefetch = b.mount.vfs.prefetch.bind(b.mount.vfs);
+    b.mount.vfs.prefetch = async () => {
+      b.mount.vfs.prefetch = prefetch;
+      await a.files.write('/shared/replaced', 'new');
+      await using file = await a.files.open('/shared/written', { write: true });
+      await file.write(0, Buffer.from('new'));
+    };
+    await b.run();
+    assert.deepEqual(b.folder.tree(), { replaced: 'file 644 new', written: 'file 644 new' });
+    assert.equal((await replaced.stat()).links, 0);
+  });
+});
 
 describe('the download of a changed large file', () => {
   it('fetches only the new blocks, whoever has sent the old ones', async () => {
