@@ -317,7 +317,7 @@ function shownMode(absolute: string, stats: BigIntStats): number {
   const mode = Number(stats.mode);
   return (mode & S_IFMT) === S_IFLNK
     ? mode & 0o777
-    : localModeWithoutList(Buffer.from(absolute), mode & 0o777);
+    : localModeWithoutList(absolute, mode & 0o777);
 }
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>

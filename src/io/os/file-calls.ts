@@ -90,12 +90,13 @@ export function getXattr(
 let probeXattr: ReturnType<typeof ownFunction> | null = null;
 
 /** False also after any failure. It throws nothing, because a scan asks it for each file. */
-export function hasXattr(path: Uint8Array, name: Uint8Array): boolean {
+export function hasXattr(path: Uint8Array | string, name: string): boolean {
   if (probeXattr === null) {
-    probeXattr =
-      process.platform === 'linux' ? ownFunction('getxattr', 'long', () => [P, P, P, 'size_t']) : undefined;
+    const parameters = (): string[] => ['str', 'str', P, 'size_t'];
+    probeXattr = process.platform === 'linux' ? ownFunction('getxattr', 'long', parameters) : undefined;
   }
-  return probeXattr !== undefined && Number(probeXattr(cString(path), cString(name), scratch, 0)) >= 0;
+  const file = typeof path === 'string' ? path : cString(path);
+  return probeXattr !== undefined && Number(probeXattr(file, name, null, 0)) >= 0;
 }
 
 export function listXattrs(path: Uint8Array): Buffer[] {

@@ -22,13 +22,15 @@ function attempt(work: () => void): boolean {
   }
 }
 
+const LIST_NAME = toBinary(ACL_ACCESS_NAME);
+
 /** Follows a symbolic link. */
-export function localList(path: Uint8Array): Uint8Array | undefined {
-  return hasXattr(path, ACL_ACCESS_NAME) ? getXattr(path, ACL_ACCESS_NAME) : undefined;
+export function localList(path: Uint8Array | string): Uint8Array | undefined {
+  return hasXattr(path, LIST_NAME) ? getXattr(Buffer.from(path), ACL_ACCESS_NAME) : undefined;
 }
 
 /** The mode for a copy of a local file that does not get its access list. */
-export const localModeWithoutList = (path: Uint8Array, mode: number): number =>
+export const localModeWithoutList = (path: Uint8Array | string, mode: number): number =>
   (mode & 0o077) === 0 ? mode : modeWithoutList(mode, localList(path));
 
 /** Gives a file a mode and its access list. If the disk takes no list, the mode gets narrower. */
@@ -50,7 +52,7 @@ export function passOnRights(old: Uint8Array, successor: Uint8Array): void {
     }
   });
   // The default list of its directory may let in more users than the old file did.
-  if (hasXattr(successor, ACL_ACCESS_NAME)) removeXattr(successor, ACL_ACCESS_NAME);
+  if (hasXattr(successor, LIST_NAME)) removeXattr(successor, ACL_ACCESS_NAME);
   const list = localList(old);
   if (give(uid) || give(-1)) setLocalRights(successor, mode & 0o777, list);
   else setLocalRights(successor, modeInOtherGroup(modeWithoutList(mode, list)), undefined);
