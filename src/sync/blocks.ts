@@ -1,8 +1,7 @@
 import { getOrInsert } from '../base/get-or-insert.ts';
-import { CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
+import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
 import { versionOf } from '../client/files/file-info.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
-import { chunkStart } from '../core/namespace/extents.ts';
 import { BLOCK_PARTS_MAX, PIECE_BYTES_MIN } from './limits.ts';
 
 /** `length` bytes at `offset` of a file are those at `blockOffset` of a block. Its id is base64. */
@@ -24,7 +23,7 @@ export async function blockPartsOf(
   { version, size }: { readonly version: string; readonly size: number },
 ): Promise<BlockPart[] | undefined> {
   const parts: BlockPart[] = [];
-  for (let first = 0; chunkStart(first) < size; first += CHUNKS_PER_REPLY_MAX) {
+  for (let first = 0; first * CHUNK_SIZE_BYTES < size; first += CHUNKS_PER_REPLY_MAX) {
     const { attr, chunks } = await file.chunks(first, CHUNKS_PER_REPLY_MAX);
     if (versionOf(attr) !== version) return undefined;
     for (const { offset, length, blockId, blockOffset, packable } of chunks.flatMap((row) => row.extents)) {
