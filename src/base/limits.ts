@@ -39,6 +39,8 @@ export const PACKED_FILE_BYTES_MIN = 1 * KIB;
 export const PACKED_FILE_BYTES_MAX = 256 * KIB;
 /** Files that the row of a pack lists, and that one command moves to a new pack. */
 export const FILES_PER_PACK_MAX = 1024;
+/** A pack that a client makes. With a larger one, fsync, recalls and uploads would wait longer. */
+export const PACK_BYTES_MAX = 2 * MIB;
 /** Files whose content a client can get together with that of another one, and their bytes. */
 export const NEXT_FILES_MAX = 64;
 export const NEXT_FILES_BYTES_MAX = 256 * KIB;

@@ -136,8 +136,6 @@ export const FULL_RING_PAUSE_MS = 2_000;
  */
 export const PACK_WAIT_MS = 2_000;
 export const PACK_PAUSE_MS = 30_000;
-/** A pack that several batches share. With a larger one, fsync and recalls would wait longer. */
-export const PACK_BYTES_MAX = 2 * MIB;
 /** If a pack is stored within this time, the next may be three times as large. */
 export const PACK_PROMPT_MS = PACK_WAIT_MS / 4;
 /** Changes of one batch whose blocks are uploaded again at the same time. */

@@ -1,3 +1,5 @@
+import { assert } from '../base/assert.ts';
+import { EMPTY_BYTES } from '../base/bytes.ts';
 import { INLINE_BYTES_MAX, SEAL_BYTES } from '../base/limits.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockService, Sealing } from '../ports/block-service.ts';
@@ -30,4 +32,25 @@ export function smallExtents(
     if (pieces === undefined) return extent;
     return { ...extent, length: extent.length - SEAL_BYTES, sealed: { skip: 0, length: extent.length } };
   });
+}
+
+/** Whether the bytes of an extent are still to be moved into a pack. */
+export const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
+
+export interface Pack {
+  readonly blockId: Uint8Array;
+  readonly blockLength: number;
+  readonly uploadedAt: number;
+}
+
+/** Turns the waiting extents of a pack into references. It must get all of them, in order. */
+export function packReferences({ blockId, blockLength }: Pack): (extent: Extent) => Extent {
+  let end = 0;
+  return (extent) => {
+    if (!isWaiting(extent)) return extent;
+    const blockOffset = end;
+    end += extent.inline.length;
+    assert(end <= blockLength, 'the extents lie in the pack');
+    return { ...extent, blockId, blockOffset, blockLength, inline: EMPTY_BYTES };
+  };
 }

@@ -1,11 +1,9 @@
 import { type Deferred, deferred } from '../../base/async.ts';
 import { concatBytes } from '../../base/bytes.ts';
-import { FILES_PER_PACK_MAX } from '../../base/limits.ts';
+import { FILES_PER_PACK_MAX, PACK_BYTES_MAX } from '../../base/limits.ts';
 import { wholeBlock } from '../../content/block-cutter.ts';
 import { type BlockTarget, type Stored, storeBlocks, storePack } from '../../content/block-upload.ts';
-import { smallExtents } from '../../content/small-files.ts';
-import { PACK_BYTES_MAX } from '../limits.ts';
-import { packReferences } from '../meta/write-behind/log/packer.ts';
+import { packReferences, smallExtents } from '../../content/small-files.ts';
 import type { Group } from './gatherer.ts';
 
 /** The content of a small file on its way into the block ring. */

@@ -68,15 +68,9 @@ export class WholeContents {
   }
 
   #put(bytes: Uint8Array): Promise<Stored> {
-    const {
-      options: { blockSizeBytes: size },
-      smallInlineBytesMax,
-    } = this.#core;
-    if (
-      smallInlineBytesMax > 0 &&
-      bytes.length > 0 &&
-      bytes.length <= Math.min(size, PACKED_FILE_BYTES_MAX)
-    ) {
+    const size = this.#core.options.blockSizeBytes;
+    const isPackable = bytes.length > 0 && bytes.length <= Math.min(size, PACKED_FILE_BYTES_MAX);
+    if (isPackable && this.#core.smallInlineBytesMax > 0) {
       const upload = newUpload(bytes);
       this.#packs.add(upload);
       return upload.stored.promise;

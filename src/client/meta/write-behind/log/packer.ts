@@ -1,20 +1,15 @@
 import { assert } from '../../../../base/assert.ts';
 import { raceAbort } from '../../../../base/async.ts';
-import { EMPTY_BYTES, totalLength } from '../../../../base/bytes.ts';
-import { INLINE_BYTES_MAX } from '../../../../base/limits.ts';
+import { totalLength } from '../../../../base/bytes.ts';
+import { INLINE_BYTES_MAX, PACK_BYTES_MAX } from '../../../../base/limits.ts';
 import { storePack } from '../../../../content/block-upload.ts';
+import { isWaiting, type Pack, packReferences } from '../../../../content/small-files.ts';
 import { extentsSentBy } from '../../../../core/namespace/operations.ts';
 import type { Change, Extent, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../../ports/block-service.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import {
-  BATCH_BYTES_MAX,
-  PACK_BYTES_MAX,
-  PACK_PAUSE_MS,
-  PACK_PROMPT_MS,
-  PACK_WAIT_MS,
-} from '../../../limits.ts';
+import { BATCH_BYTES_MAX, PACK_PAUSE_MS, PACK_PROMPT_MS, PACK_WAIT_MS } from '../../../limits.ts';
 import type { BatchBody } from '../../commits/commit-entry.ts';
 
 export interface PackerComponents {
@@ -99,8 +94,6 @@ export class Packer {
   }
 }
 
-const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
-
 const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting);
 
 export function packableBytesOf(ops: readonly Op[]): number {
@@ -109,24 +102,6 @@ export function packableBytesOf(ops: readonly Op[]): number {
     for (const extent of extentsSentBy(op)) if (isWaiting(extent)) bytes += extent.inline.length;
   }
   return bytes;
-}
-
-interface Pack {
-  readonly blockId: Uint8Array;
-  readonly blockLength: number;
-  readonly uploadedAt: number;
-}
-
-/** Turns the waiting extents of a pack into references. It must get all of them, in order. */
-export function packReferences({ blockId, blockLength }: Pack): (extent: Extent) => Extent {
-  let end = 0;
-  return (extent) => {
-    if (!isWaiting(extent)) return extent;
-    const blockOffset = end;
-    end += extent.inline.length;
-    assert(end <= blockLength, 'the extents lie in the pack');
-    return { ...extent, blockId, blockOffset, blockLength, inline: EMPTY_BYTES };
-  };
 }
 
 /** The same changes with references to a pack, which has their packable extents in order. */
