@@ -315,9 +315,7 @@ const codeOf = (thrown: unknown): string | undefined => (thrown as NodeJS.ErrnoE
 
 function shownMode(absolute: string, stats: BigIntStats): number {
   const mode = Number(stats.mode);
-  return (mode & S_IFMT) === S_IFLNK
-    ? mode & 0o777
-    : localModeWithoutList(absolute, mode & 0o777);
+  return (mode & S_IFMT) === S_IFLNK ? mode & 0o777 : localModeWithoutList(absolute, mode & 0o777);
 }
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
