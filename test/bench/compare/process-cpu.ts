@@ -31,15 +31,16 @@ export const processesOf = (namespace: string): string[] =>
 const threadsOf = (pid: string): string[] =>
   (ifAlive(() => readdirSync(`/proc/${pid}/task`)) ?? []).map((tid) => `${pid}/task/${tid}`);
 
-function usedMs(task: string): number {
+/** `fields` is 4 to add the children that a process has waited for. */
+function usedMs(task: string, fields: 2 | 4 = 2): number {
   const stat = ifAlive(() => readFileSync(`/proc/${task}/stat`, 'utf8'));
   if (stat === undefined) return 0;
   // The name in parentheses may contain spaces.
-  const [user, system] = stat
+  const ticks = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ')
-    .slice(11);
-  return TICK_MS * (Number(user) + Number(system));
+    .slice(11, 11 + fields);
+  return TICK_MS * sum(ticks.map(Number));
 }
 
 function writtenBytes(task: string): number {
@@ -48,7 +49,7 @@ function writtenBytes(task: string): number {
 }
 
 /** The result gives what each task has used since this call. */
-function watch(tasks: () => string[], used = usedMs): () => number[] {
+function watch(tasks: () => string[], used: (task: string) => number = usedMs): () => number[] {
   const before = new Map(tasks().map((task) => [task, used(task)]));
   return () => tasks().map((task) => Math.max(0, used(task) - (before.get(task) ?? 0)));
 }
@@ -75,3 +76,17 @@ export function watchCpu(sides: Sides): (units: number) => CpuMs {
     servers: sum(servers()) / units,
   });
 }
+
+/**
+ * The result gives the CPU seconds of the processes and of their ended children since this call.
+ */
+function watchWithChildren(processes: () => string[]): () => number {
+  const totalMs = (): number => sum(processes().map((pid) => usedMs(pid, 4)));
+  const beforeMs = totalMs();
+  return () => Math.max(0, totalMs() - beforeMs) / 1000;
+}
+
+export const watchSeconds = (namespaces: readonly string[]): (() => number) =>
+  watchWithChildren(() => namespaces.flatMap(processesOf));
+
+export const watchOwnSeconds = (): (() => number) => watchWithChildren(() => ['self']);

@@ -30,6 +30,12 @@ export interface Sample {
   /** Bytes that the servers have written to their disks, for each byte of the program. */
   readonly diskBytes?: number;
   readonly latenciesMs?: readonly number[];
+  /** A row of the interfaces has the following fields in place of those above. */
+  readonly seconds?: number;
+  /** `gateway` includes the mounts. All three include idle work. */
+  readonly cpuS?: { readonly client: number; readonly gateway: number; readonly servers: number };
+  /** Only RingFS counts them. */
+  readonly commits?: number;
   readonly error?: string;
 }
 
@@ -79,6 +85,33 @@ export interface Pass {
   readonly cases: readonly CaseResult[];
 }
 
+/** A row with the unit `call` has no size. */
+export type Unit = 'files' | 'MiB' | 'keys' | 'call';
+export type Size = 'small' | 'large';
+
+export interface RowResult {
+  readonly group: string;
+  readonly name: string;
+  readonly unit: Unit;
+  readonly amounts: Readonly<Record<Size, number>>;
+  /** By the name of the system, one for each round. A failure is the last of the large samples. */
+  readonly samples: Record<string, Record<Size, Sample[]>>;
+}
+
+/** The measurements of the rows that `test/bench/interfaces` has. */
+export interface InterfaceResults {
+  readonly date: string;
+  /** The options that decide the figures. Results that were joined have several. */
+  readonly commands: readonly string[];
+  readonly machine: Machine;
+  readonly link: Link;
+  /** The RingFS of this checkout is the first. */
+  readonly systems: readonly Pick<MeasuredSystem, 'name' | 'version' | 'syncs'>[];
+  /** The peers that were not installed. */
+  readonly missing: readonly string[];
+  readonly rows: readonly RowResult[];
+}
+
 export interface Results {
   readonly date: string;
   readonly settings: Settings;
@@ -89,10 +122,17 @@ export interface Results {
   readonly missing: readonly string[];
   /** The first has all cases. */
   readonly passes: readonly [Pass, ...Pass[]];
+  readonly interfaces?: InterfaceResults;
 }
+
+/** What a run has saved. One with only `--rows` has no passes. */
+export type Saved = Results | { readonly passes?: never; readonly interfaces?: InterfaceResults };
 
 /** RingFS in its other mode. The tables show it, but it is no peer. */
 export const SYNCHRONOUS = 'RingFS synchronous';
 
 /** The names of further builds of RingFS begin with this. No page shows them. */
 export const OTHER_BUILD = 'other build';
+
+/** `at` counts the further builds from 0. */
+export const otherBuildName = (at: number): string => (at === 0 ? OTHER_BUILD : `${OTHER_BUILD} ${at + 1}`);

@@ -27,7 +27,7 @@ export class Rounds {
   readonly idleMs: Record<string, CpuMs> = {};
   readonly #plan: Plan;
   readonly #targets: readonly Target[];
-  readonly #worker: Worker;
+  readonly #worker: Worker<Job>;
   readonly #caseLimitS: number;
 
   /** `patience` multiplies the time after which a case fails. */
@@ -35,7 +35,11 @@ export class Rounds {
     const { scale, mib, seconds } = plan.settings;
     this.#plan = plan;
     this.#targets = targets;
-    this.#worker = new Worker(plan.settings, scratch);
+    this.#worker = new Worker(
+      `${import.meta.dirname}/worker-main.js`,
+      JSON.stringify(plan.settings),
+      scratch,
+    );
     // About five times what the slowest case takes on two slow cores.
     this.#caseLimitS = patience * (30 + 600 * scale + mib / 4 + 20 * seconds);
     this.results = plan.cases.map(({ group, name }) => ({

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Sides } from './process-cpu.ts';
-import type { Sample, Settings } from './results.ts';
+import type { Sample } from './results.ts';
 
 export interface Job {
   /** The case. A job without one makes the directory, and passes a file from `a` to `b`. */
@@ -14,16 +14,19 @@ export interface Job {
 }
 
 /** Runs the cases in another process, because a call on a broken mount may never return. */
-export class Worker {
+export class Worker<J extends object> {
+  readonly #program: string;
   readonly #args: string[];
   #child: ChildProcess | undefined;
 
-  constructor(settings: Settings, scratch: string) {
-    this.#args = [JSON.stringify(settings), scratch];
+  /** The program answers each job with a sample. */
+  constructor(program: string, ...args: string[]) {
+    this.#program = program;
+    this.#args = args;
   }
 
-  async run(job: Job, limitS: number): Promise<Sample> {
-    this.#child ??= fork(`${import.meta.dirname}/worker-main.js`, this.#args, {
+  async run(job: J, limitS: number): Promise<Sample> {
+    this.#child ??= fork(this.#program, this.#args, {
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       env: { ...process.env, UV_THREADPOOL_SIZE: '16' },

@@ -5,15 +5,32 @@ import * as os from 'node:os';
 import path from 'node:path';
 import { MIB } from '../../../src/base/limits.ts';
 import type { Machine } from '../compare/results.ts';
+import { ALL_ROWS } from '../interfaces/plan.ts';
 import type { Options } from './options.ts';
 import { PEERS } from './systems/peers.ts';
+import type { Recipe } from './systems/recipe.ts';
 
-const PROGRAMS = ['ip', 'unshare', 'nsenter', 'findmnt', 'git', 'sqlite3', '/usr/bin/python3'];
+const PROGRAMS = ['ip', 'unshare', 'nsenter', 'findmnt', 'git', 'sqlite3', 'unzip', '/usr/bin/python3'];
 
 export const missingPrograms = (programs: readonly string[]): string[] =>
   programs.filter((program) =>
     (process.env['PATH'] ?? '').split(':').every((folder) => !fs.existsSync(path.resolve(folder, program))),
   );
+
+/** Says so if the system is skipped. */
+export function isInstalled({ name, programs }: Pick<Recipe, 'name' | 'programs'>): boolean {
+  const missing = missingPrograms(programs);
+  if (missing.length > 0) console.error(`${name} is skipped; not found: ${missing.join(', ')}`);
+  return missing.length === 0;
+}
+
+/** An upper estimate: a row has up to two peers, and each system keeps two copies. */
+function rowsMib({ rows, others }: Options): number {
+  if (rows === undefined) return 0;
+  const large = ALL_ROWS.filter(({ name, unit }) => unit === 'MiB' && rows.names.includes(name));
+  const roundMib = large.length * rows.mib + (rows.names.length * rows.files) / 100;
+  return 2 * (3 + others.length) * rows.rounds * roundMib;
+}
 
 /** An upper estimate: the cases keep their files, in two copies, and a mount may cache a third. */
 function neededMib({ passes: [{ settings, cases }], peers, others }: Options): number {
@@ -33,8 +50,9 @@ export function checkMachine(options: Options): void {
   );
   if (missing.length > 0) throw new Error(`not found: ${missing.join(', ')}`);
   const { bavail, bsize } = fs.statfsSync(options.directory);
-  if (bavail * bsize < neededMib(options) * MIB) {
-    const gib = Math.ceil(neededMib(options) / 1024);
+  const mib = Math.max(options.hasCases ? neededMib(options) : 0, rowsMib(options));
+  if (bavail * bsize < mib * MIB) {
+    const gib = Math.ceil(mib / 1024);
     throw new Error(
       `the run needs ${gib} GiB in ${options.directory}; change --directory, --mib or --rounds`,
     );

@@ -16,15 +16,18 @@ export class Site {
   /** The addresses of the three storage servers. */
   readonly hosts: readonly string[];
   readonly servers: Side;
+  /** At the servers' end of the link, but without their disks. */
+  readonly gateways: Side;
   readonly clients: Side;
 
-  private constructor(folder: string, subnet: number, servers: Side, clients: Side) {
+  private constructor(folder: string, subnet: number, servers: Side, gateways: Side, clients: Side) {
     this.folder = folder;
     this.disks = `${folder}/disks`;
     this.mountPoints = [`${folder}/a`, `${folder}/b`];
     this.master = `198.18.${subnet}.10`;
     this.hosts = [1, 2, 3].map((host) => `198.18.${subnet}.${host}`);
     this.servers = servers;
+    this.gateways = gateways;
     this.clients = clients;
   }
 
@@ -32,7 +35,8 @@ export class Site {
   static async open(folder: string, subnet: number, far: Side): Promise<Site> {
     mkdirSync(folder);
     const log = `${folder}/log`;
-    const site = new Site(folder, subnet, await Side.open(['--mount'], log, far), await Side.open([], log));
+    const [servers, gateways] = [await Side.open(['--mount'], log, far), await Side.open([], log, far)];
+    const site = new Site(folder, subnet, servers, gateways, await Side.open([], log));
     for (const directory of [site.disks, ...site.mountPoints]) mkdirSync(directory);
     await site.clients.run('mount', '-t', 'tmpfs', '-o', 'ro', 'hidden', site.disks);
     for (const address of [site.master, ...site.hosts]) await addAddress(far, address);
@@ -41,7 +45,7 @@ export class Site {
 
   /** Writes a file that both sides see, and returns its path. */
   file(name: string, lines: readonly string[]): string {
-    writeFileSync(`${this.folder}/${name}`, `${lines.join('\n')}\n`);
+    writeFileSync(`${this.folder}/${name}`, `${lines.join('\n')}\n`, { mode: 0o600 });
     return `${this.folder}/${name}`;
   }
 
@@ -61,6 +65,7 @@ export class Site {
 
   kill(): void {
     this.clients.kill();
+    this.gateways.kill();
     this.servers.kill();
   }
 }

@@ -1,6 +1,7 @@
 /** The generated parts of the documents, by the names of their markers. */
 import { type CaseResult, GROUPS, OTHER_BUILD, type Results, SYNCHRONOUS } from '../compare/results.ts';
 import { cpuOf, lossesOf, meanRatio, ratioOf, spreadOf } from './figures.ts';
+import { interfaceParts } from './interfaces.ts';
 import { digits, table } from './markdown.ts';
 import {
   cpuTable,
@@ -89,6 +90,7 @@ export function benchmarkParts(results: Results): Record<string, string> {
     cpu: cpuTable(pass, names),
     far: far.map((each) => passTable(each, names)).join('\n\n') || 'This run had only one round trip.',
     losses: lossTable(pass.cases, rivalsOf(results)),
+    ...interfaceParts(results.interfaces),
   };
 }
 

@@ -1,9 +1,11 @@
+import { ACCESS_KEY, type Access, SECRET } from '../../interfaces/row.ts';
+import { S3Store } from '../../interfaces/stores/s3.ts';
 import type { Site } from '../site.ts';
 import type { Recipe } from './recipe.ts';
 
 /** One more copy, on another server of the same rack. */
 const TWO_COPIES = '001';
-const [MASTER_PORT, VOLUME_PORT, FILER_PORT] = [9333, 8080, 8888];
+const [MASTER_PORT, VOLUME_PORT, FILER_PORT, S3_PORT, DAV_PORT] = [9333, 8080, 8888, 8333, 7333];
 /** A server's port for gRPC lies so much above its port for HTTP. */
 const GRPC_OFFSET = 10_000;
 
@@ -63,4 +65,29 @@ export async function startSeaweedServers(site: Site, filerFlags: readonly strin
     ...filerFlags,
   );
   await servers.untilListening(site.master, FILER_PORT + GRPC_OFFSET);
+}
+
+/** Starts the servers with gateways for S3 and WebDAV, and makes the bucket. */
+export async function startSeaweedGateways(site: Site): Promise<Access> {
+  const { gateways, master, folder } = site;
+  await startSeaweedServers(site);
+  const credentials = [{ accessKey: ACCESS_KEY, secretKey: SECRET }];
+  const identities = [{ name: 'bench', credentials, actions: ['Admin'] }];
+  const config = site.file('identities.json', [JSON.stringify({ identities })]);
+  const common = [`-filer=${master}:${FILER_PORT}`, `-ip.bind=${master}`];
+  gateways.start(
+    'weed',
+    's3',
+    ...common,
+    `-config=${config}`,
+    '-port.iceberg=0',
+    `-localSocket=${folder}/s3.sock`,
+  );
+  gateways.start('weed', 'webdav', ...common, `-replication=${TWO_COPIES}`, `-cacheDir=${folder}`);
+  for (const port of [S3_PORT, DAV_PORT]) await site.clients.untilListening(master, port);
+  const urlOf = (port: number): string => `http://${master}:${port}`;
+  const access = { s3: urlOf(S3_PORT), dav: urlOf(DAV_PORT), files: urlOf(FILER_PORT) };
+  await using store = new S3Store(access);
+  await store.makeBucket();
+  return access;
 }
