@@ -99,7 +99,7 @@ function sizeOf({ share }: Member): CommitSize {
 
 /** After a refusal, commits the members again without those that have caused it. */
 async function settle(all: readonly Member[]): Promise<void> {
-  const members = without(all, ({ share }) => share.ctx.signal?.aborted === true, new FsError('EINTR'));
+  const members = all.some(hasGivenUp) ? without(all, hasGivenUp, new FsError('EINTR')) : all;
   if (members.length === 0) return;
   let isInDoubt = false;
   try {
@@ -120,6 +120,8 @@ async function settle(all: readonly Member[]): Promise<void> {
     await Promise.all([settle(others.slice(0, half)), settle(others.slice(half))]);
   }
 }
+
+const hasGivenUp = ({ share }: Member): boolean => share.ctx.signal?.aborted === true;
 
 /** These errors come from the connection or the session. */
 const concernsAll = hasCode('EIO', 'ETIMEDOUT', 'EINTR');
