@@ -17,3 +17,5 @@ export type SessionId = Branded<number, 'SessionId'>;
 export type BlockId = Branded<string, 'BlockId'>;
 
 export const ROOT_INO = 1 as Ino;
+/** No inode has this number. Its lease stands for the names of all snapshots and moments. */
+export const SNAPSHOT_NAMES_INO = 0 as Ino;

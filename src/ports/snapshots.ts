@@ -36,6 +36,8 @@ export interface SnapshotFilter {
   readonly ino?: Ino | undefined;
   /** If a restore has made `ino`, also those that have the directory that had its path. */
   readonly byPath?: boolean | undefined;
+  /** Allows a cached answer. That has each acknowledged change, and is at most a second old. */
+  readonly wantsLease?: boolean | undefined;
 }
 
 export interface FoundSnapshot extends Snapshot {
@@ -53,7 +55,7 @@ export interface PastOfDirectory {
 export interface SnapshotService {
   /** By name. */
   list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly FoundSnapshot[]>;
-  pastOf(directory: Ino, signal?: AbortSignal): Promise<PastOfDirectory>;
+  pastOf(directory: Ino, signal?: AbortSignal, wantsLease?: boolean): Promise<PastOfDirectory>;
   /** By its name, or by a time or `@INDEX`. Throws ENOENT. */
   find(name: string, signal?: AbortSignal): Promise<Snapshot>;
   open(snapshot: Snapshot): PastService;

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { deferred } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
-import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { type Ino, ROOT_INO, SNAPSHOT_NAMES_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
@@ -418,7 +418,8 @@ export class ClientState {
     if (body.$case === 'recall') {
       const { recallId, inodes } = body.value;
       this.cache.recall(inodes);
-      this.listeners.changed(inodes.map((i) => ({ ...i, ino: i.ino as Ino })));
+      const changes = inodes.filter(({ ino }) => ino !== SNAPSHOT_NAMES_INO);
+      this.listeners.changed(changes.map((i) => ({ ...i, ino: i.ino as Ino })));
       connection.send({ $case: 'recallAck', value: { recallId } });
     } else if (body.$case === 'readsNoted') {
       this.cache.readsNoted(body.value.reads);

@@ -49,6 +49,8 @@ export const LEVEL = {
   wrappedKeys: 7,
   /** The same level: an encrypted cluster keeps small files inline and in packs. */
   sealedPieces: 7,
+  /** The same level: the leader leases the names of snapshots. */
+  leasedNames: 7,
 } as const;
 
 /** The highest level that this program knows. */

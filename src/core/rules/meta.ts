@@ -208,6 +208,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     name: optional(snapshotName),
     ino: judgedLater,
     byPath: free,
+    wantsLease: free,
   }),
   getGuard: message({ moment: logIndex, ino: judgedLater, withAncestors: free }),
   readChanges: message({

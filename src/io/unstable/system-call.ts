@@ -1,7 +1,8 @@
-import { constants } from 'node:fs';
+import { closeSync, constants, openSync, read } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import { O_PATH } from '../../base/posix.ts';
+import { ifReadable, readProc } from '../os/if-readable.ts';
 import { isEnabled } from './switches.ts';
 
 /** For each number of syscalls(2), the position of the argument with the path. */
@@ -35,6 +36,8 @@ const ANCESTOR_MAKERS: readonly string[] = ['mkdir', 'install'];
 const ANCESTORS = /^(-\w*[pdD]|--[pd])/;
 /** A thread runs for a moment after it has sent its request. */
 const READS_MAX = 64;
+/** The line of a call has nine numbers of up to 18 characters. */
+const CALL_LINE_BYTES_MAX = 256;
 const PATH_BYTES_MAX = 4096;
 const AT_FDCWD = -100n;
 
@@ -47,7 +50,7 @@ export async function isMakingName(thread: number, name: string): Promise<boolea
   if (calls === undefined || !isEnabled('caller-syscall')) return false;
   const call = describe(calls, await currentCall(thread));
   if (call === undefined) return false;
-  const program = (await textOf(thread, 'comm')).trim();
+  const program = readProc(`${thread}/comm`).trim();
   if (!call.makes && !COPIERS.includes(program)) return false;
   const path = await pathAt(thread, call.pathAddress);
   if (posix.basename(path) !== name) return false;
@@ -84,10 +87,25 @@ function describe(calls: Calls, [call = -1n, ...values]: readonly bigint[]): Pat
 const textOf = (thread: number, file: string): Promise<string> =>
   readFile(`/proc/${thread}/${file}`, 'utf8').catch(() => '');
 
+/**
+ * Only the read may wait for a lock of the thread, so only the read takes the thread pool. Each
+ * path through `.snapshots` needs this line. Empty if it cannot be read.
+ */
+async function callLineOf(thread: number): Promise<string> {
+  const fd = ifReadable(() => openSync(`/proc/${thread}/syscall`, 'r'));
+  if (fd === undefined) return '';
+  const bytes = Buffer.allocUnsafe(CALL_LINE_BYTES_MAX);
+  const length = await new Promise<number>((resolve) => {
+    read(fd, bytes, 0, bytes.length, 0, (error, count) => resolve(error === null ? count : 0));
+  });
+  closeSync(fd);
+  return bytes.toString('latin1', 0, length);
+}
+
 /** The number of the call and its arguments (proc_pid_syscall(5)). Empty if they are unknown. */
 async function currentCall(thread: number): Promise<bigint[]> {
   for (let reads = 0; reads < READS_MAX; reads++) {
-    const line = await textOf(thread, 'syscall');
+    const line = await callLineOf(thread);
     if (!line.startsWith('running')) return line === '' ? [] : line.trim().split(' ').map(BigInt);
   }
   return [];

@@ -5,6 +5,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { O_RDWR, O_TRUNC } from '../../../src/base/posix.ts';
+import { NAME_CACHED_MS } from '../../../src/client/meta/past/leased-names.ts';
 import { restore } from '../../../src/client/tree/restore/restore.ts';
 import { PastFiles } from '../../../src/client/vfs/past/past-files.ts';
 import { PastNumbers, SLOTS } from '../../../src/client/vfs/past/past-numbers.ts';
@@ -123,6 +124,34 @@ describe('.snapshots', () => {
         await assert.rejects(change, { code: 'EROFS' });
       }
     }));
+
+  it('asks for the name of a snapshot once, and again after a second', () =>
+    Mount.run(async (mount) => {
+      const requests = mount.cluster.count('listSnapshots');
+      for (let reads = 0; reads < 5; reads++) await mount.read(OLD, USER);
+      assert.equal(requests(), 2);
+      await new Promise<void>((resolve) => mount.cluster.timers.after(NAME_CACHED_MS, resolve));
+      await mount.read(OLD, USER);
+      assert.equal(requests(), 4);
+    }));
+
+  for (const isFailover of [false, true]) {
+    it(`shows no snapshot that was deleted or replaced${isFailover ? ' by a new leader' : ''}`, () =>
+      Mount.run(async (mount) => {
+        const { snapshots } = mount.cluster.client('admin');
+        await mount.made(op.write(mount.inos.f, [op.inline(0, 'new')]));
+        await snapshots.take('other', '/a/d', false);
+        const old = await snapshots.find('s');
+        assert.equal(await mount.read(OLD, USER), 'old');
+        if (isFailover) mount.cluster.elect(1);
+        await snapshots.delete(old);
+        await assert.rejects(mount.stat(OLD), { code: 'ENOENT' });
+        await snapshots.take('s', '/a/d', false);
+        assert.equal(await mount.read(OLD, USER), 'new');
+        for (const each of await snapshots.list()) await mount.meta.snapshots.delete(each);
+        await assert.rejects(mount.stat('a/d/.snapshots'), { code: 'ENOENT' });
+      }));
+  }
 
   it('closes a snapshot whose lookup finds no free number', (t) =>
     Mount.run(async (mount) => {

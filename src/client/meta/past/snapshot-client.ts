@@ -24,6 +24,7 @@ import {
   type SnapshotService,
 } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
+import { LeasedNames } from './leased-names.ts';
 import { PastTree } from './past-tree.ts';
 
 export type SnapshotOverview = Omit<SnapshotList, 'end'>;
@@ -40,10 +41,12 @@ export function unknownPast(name: string): FsError {
 export class SnapshotClient implements SnapshotService {
   readonly #state: ClientState;
   readonly #random: Random;
+  readonly #names: LeasedNames<SnapshotOverview>;
 
   constructor(state: ClientState, random: Random) {
     this.#state = state;
     this.#random = random;
+    this.#names = new LeasedNames(state);
   }
 
   async list(filter: SnapshotFilter = {}, signal?: AbortSignal): Promise<readonly FoundSnapshot[]> {
@@ -52,13 +55,19 @@ export class SnapshotClient implements SnapshotService {
   }
 
   /** With a filter, and for a client with a path, it has only snapshots. */
-  async overview(
-    { name, ino, byPath }: SnapshotFilter = {},
-    signal?: AbortSignal,
+  overview(filter: SnapshotFilter = {}, signal?: AbortSignal): Promise<SnapshotOverview> {
+    const { name, ino, byPath, wantsLease } = filter;
+    const ask = (): Promise<SnapshotOverview> => this.#ask(filter, signal);
+    return wantsLease === true ? this.#names.get(JSON.stringify([name, ino, byPath]), ask) : ask();
+  }
+
+  async #ask(
+    { name, ino, byPath, wantsLease }: SnapshotFilter,
+    signal: AbortSignal | undefined,
   ): Promise<SnapshotOverview> {
     if (name !== undefined && Buffer.byteLength(name) > SNAPSHOT_NAME_LENGTH_MAX) return NONE;
     const page = async (after: string): Promise<SnapshotList> => {
-      const request = { after, name, byPath, ino: ino && this.numberOf(ino) };
+      const request = { after, name, byPath, wantsLease, ino: ino && this.numberOf(ino) };
       return (
         await this.#state.requests.ask('listSnapshots', request, this.#state.deadline('snapshots', signal))
       ).value;
@@ -78,8 +87,8 @@ export class SnapshotClient implements SnapshotService {
     throw new FsError('EOPNOTSUPP', 'this key has a path, or the leader is of a RingFS without history');
   }
 
-  pastOf(ino: Ino, signal?: AbortSignal): Promise<PastOfDirectory> {
-    return this.overview({ ino, byPath: true }, signal);
+  pastOf(ino: Ino, signal?: AbortSignal, wantsLease?: boolean): Promise<PastOfDirectory> {
+    return this.overview({ ino, byPath: true, wantsLease }, signal);
   }
 
   /** A snapshot by its name, or a moment of history by a time or `@INDEX`. Throws ENOENT. */

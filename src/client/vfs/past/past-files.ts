@@ -87,7 +87,7 @@ export class PastFiles {
   async enter(ctx: OpContext, parent: Ino): Promise<Attr> {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
-    const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal);
+    const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal, true);
     const hasPast = snapshots.length > 0 || (kept !== undefined && !isUnused(attr));
     if (!hasPast || (await this.#c.isMakingName(ctx.caller.pid))) throw new FsError('ENOENT');
     const place = this.#places.of(directory);

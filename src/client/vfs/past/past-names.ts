@@ -71,8 +71,10 @@ export class PastNames {
 
   /** Undefined: no such snapshot has the directory. Throws FsError. */
   async find(name: string, directory: Ino, { signal }: OpContext): Promise<FoundSnapshot | undefined> {
-    const ask = async (asked: string): Promise<FoundSnapshot | undefined> =>
-      (await this.#snapshots.list({ name: asked, ino: directory, byPath: true }, signal))[0];
+    const ask = async (asked: string): Promise<FoundSnapshot | undefined> => {
+      const filter = { name: asked, ino: directory, byPath: true, wantsLease: !asked.startsWith('-') };
+      return (await this.#snapshots.list(filter, signal))[0];
+    };
     if (!name.startsWith('-')) return await ask(name);
     const key = `${directory}/${name}`;
     const given = this.#given.get(key);

@@ -1041,7 +1041,11 @@ export interface ListSnapshots {
     | number
     | undefined;
   /** or, if `ino` is a restored directory, the one that had its path */
-  byPath?: boolean | undefined;
+  byPath?:
+    | boolean
+    | undefined;
+  /** the client can take the recall of inode 0 */
+  wantsLease?: boolean | undefined;
 }
 
 export interface SnapshotList {
@@ -1060,7 +1064,11 @@ export interface SnapshotList {
     | TimeSpan
     | undefined;
   /** with `name` and `by_path`: the directory that stands for `ino`, if it is another */
-  predecessor?: number | undefined;
+  predecessor?:
+    | number
+    | undefined;
+  /** with `wants_lease`: the answer may be used for a second, unless inode 0 is recalled */
+  leased?: boolean | undefined;
 }
 
 export interface TimeSpan {
@@ -8332,7 +8340,7 @@ export const ReadAtReply: MessageFns<ReadAtReply> = {
 };
 
 function createBaseListSnapshots(): ListSnapshots {
-  return { after: "", name: undefined, ino: undefined, byPath: undefined };
+  return { after: "", name: undefined, ino: undefined, byPath: undefined, wantsLease: undefined };
 }
 
 export const ListSnapshots: MessageFns<ListSnapshots> = {
@@ -8348,6 +8356,9 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
     }
     if (message.byPath !== undefined) {
       writer.uint32(32).bool(message.byPath);
+    }
+    if (message.wantsLease !== undefined) {
+      writer.uint32(40).bool(message.wantsLease);
     }
     return writer;
   },
@@ -8397,6 +8408,14 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
             message.byPath = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.wantsLease = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8420,6 +8439,7 @@ function createBaseSnapshotList(): SnapshotList {
     history: undefined,
     kept: undefined,
     predecessor: undefined,
+    leased: undefined,
   };
 }
 
@@ -8448,6 +8468,9 @@ export const SnapshotList: MessageFns<SnapshotList> = {
     }
     if (message.predecessor !== undefined) {
       writer.uint32(64).uint64(message.predecessor);
+    }
+    if (message.leased !== undefined) {
+      writer.uint32(72).bool(message.leased);
     }
     return writer;
   },
@@ -8527,6 +8550,14 @@ export const SnapshotList: MessageFns<SnapshotList> = {
             }
 
             message.predecessor = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.leased = reader.bool();
             continue;
           }
         }

@@ -1,4 +1,5 @@
 import type { ChangeSnapshots, ChangeSnapshotsReply } from '../../../gen/ringfs/v1/meta.ts';
+import { changingNames } from '../leader/snapshots/name-leases.ts';
 import type { SessionContext } from '../requests/context.ts';
 
 /** Only for administrators. Throws what the methods of Snapshots, Purge and History throw. */
@@ -38,7 +39,7 @@ export async function changeSnapshots(
     }
     case 'retention': {
       const { keepSeconds } = value;
-      await history.change(value);
+      await changingNames(lead, () => history.change(value));
       noteDone?.(
         keepSeconds === undefined
           ? { action: 'retention.unset', target }

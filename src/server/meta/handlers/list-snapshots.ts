@@ -1,8 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
+import { SNAPSHOT_NAMES_INO } from '../../../base/ids.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
 import type { Scope } from '../../../core/namespace/history/scopes.ts';
 import { parseWhen } from '../../../core/namespace/history/when.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { SHOWN_SNAPSHOT } from '../../../core/namespace/mirror/row.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { type Predecessors, predecessorsOf } from '../../../core/namespace/paths/predecessors.ts';
@@ -19,12 +21,32 @@ import { scopeOf } from './scope-of.ts';
  * of history. Throws FsError ENOENT if that is not kept.
  */
 export async function listSnapshots(ctx: SessionContext, request: ListSnapshots): Promise<SnapshotList> {
+  const filter = new Filter(ctx, request);
+  // A delta of the mirror replaces its snapshot without a recall.
+  if (request.wantsLease !== true || request.name === SHOWN_SNAPSHOT) return await page(ctx, request, filter);
+  const { leases } = ctx.lead;
+  const ticket = leases.begin(ctx.session.holder, [SNAPSHOT_NAMES_INO]);
+  let leased: (SnapshotList & { leased: boolean }) | undefined;
+  try {
+    const list = await page(ctx, request, filter);
+    // A predecessor depends on the paths of the present. A restore can give one to any directory.
+    const isLasting =
+      filter.predecessor === undefined && (list.snapshots.length > 0 || list.kept !== undefined);
+    if (!isLasting || levelOf(await ctx.cluster()) < LEVEL.leasedNames) return list;
+    leases.extend(ticket, []);
+    leased = { ...list, leased: false };
+    return leased;
+  } finally {
+    leases.finish(ticket, leased);
+  }
+}
+
+async function page(ctx: SessionContext, request: ListSnapshots, filter: Filter): Promise<SnapshotList> {
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
   const { snapshots: all, schedules, totals } = await lead.past.catalog.read();
   const snapshots: Snapshot[] = [];
   let end = true;
-  const filter = new Filter(ctx, request);
   for (const snapshot of all) {
     if (snapshot.name <= request.after || snapshot.name !== (request.name ?? snapshot.name)) continue;
     if (snapshot.name === SHOWN_SNAPSHOT && request.name === undefined) continue;

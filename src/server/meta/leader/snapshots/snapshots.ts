@@ -13,9 +13,9 @@ import type { Replica } from '../../replica/replica.ts';
 import type { SpaceAdmission } from '../block-nodes/space-admission.ts';
 import type { Coherence } from '../coherence/coherence.ts';
 import { flushHolders } from '../coherence/flush-holders.ts';
-import type { LeaseTable } from '../coherence/leases/leases.ts';
 import type { MirrorState } from '../mirror-state.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
+import { changingNames, type NameLeases } from './name-leases.ts';
 import type { Sweeper } from './sweeper.ts';
 
 export interface SnapshotsComponents {
@@ -27,14 +27,12 @@ export interface SnapshotsComponents {
   readonly cut: () => Promise<unknown>;
   /** A schedule was set or removed. */
   readonly onSchedules: () => void;
-  readonly lead: {
+  readonly lead: NameLeases & {
     readonly coherence: Coherence;
-    readonly leases: LeaseTable;
     readonly sessions: SessionTable;
     readonly space: SpaceAdmission;
     readonly mirror: MirrorState;
     readonly signal: AbortSignal;
-    check(): void;
   };
 }
 
@@ -70,7 +68,9 @@ export class Snapshots {
   /** `isRoutine`: nobody waits for the space. */
   async delete({ name, moment }: DeleteSnapshot, isRoutine = false): Promise<void> {
     await this.#c.replica.readBarrier();
-    await this.#propose({ $case: 'deleteSnapshot', value: { name, moment } });
+    await changingNames(this.#c.lead, () =>
+      this.#propose({ $case: 'deleteSnapshot', value: { name, moment } }),
+    );
     if (isRoutine) this.#c.sweeper.released();
     else this.#c.sweeper.deleted();
   }
@@ -112,7 +112,7 @@ export class Snapshots {
     const root = known ?? (await directoryAt(replica.state, path, PURPOSE));
     const { sec, nsec } = timers.wallTime();
     const value = { name, root, path, moment: 0, time: { sec, nsec }, request, schedule, silentClients };
-    const moment = await this.#propose({ $case: 'createSnapshot', value });
+    const moment = await changingNames(lead, () => this.#propose({ $case: 'createSnapshot', value }));
     // A mirror takes one for its session every few seconds.
     const level = sessionOf(value) === undefined ? 'info' : 'debug';
     logger[level]({ name, path, moment, silentClients }, 'took a snapshot');
