@@ -55,6 +55,11 @@ export const READ_AHEAD_ENTRIES_MAX = 32_768;
 export const BLOCK_LEAF_BYTES = 64 * KIB;
 export const BLOCK_LEAVES_MAX = BLOCK_SIZE_BYTES_MAX / BLOCK_LEAF_BYTES;
 /**
+ * Content that could be fetched for the price of one request. A block of which parts are read is
+ * fetched whole once they have cost as much.
+ */
+export const PARTIAL_FETCH_COST_BYTES = 128 * KIB;
+/**
  * A transfer of so many bytes is a bulk transfer. Smaller ones do not queue behind it. They also
  * stay on the event loop, because they would wait longer for a thread than they take.
  */

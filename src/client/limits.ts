@@ -59,11 +59,6 @@ export const PUT_CHECK_MS = 100;
 /** Fetches of one client at the same time. More wait. A whole block counts twice. */
 export const getsFor = (getBytes: number): number => Math.floor((2 * getBytes) / BLOCK_SIZE_BYTES_MAX);
 /**
- * Content that could be fetched for the price of one request. A block of which parts are read is
- * fetched whole once they have cost as much.
- */
-export const PARTIAL_FETCH_COST_BYTES = 128 * KIB;
-/**
  * The files of a block node on this machine are closed after this time, and opened again when they
  * are needed. Until then, files that the node deletes take space.
  */

@@ -1,9 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
 import { concatBytes } from '../../base/bytes.ts';
-import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
+import { BLOCK_LEAF_BYTES, PARTIAL_FETCH_COST_BYTES } from '../../base/limits.ts';
 import type { BlockRange } from '../../ports/block-service.ts';
-import { PARTIAL_FETCH_COST_BYTES } from '../limits.ts';
 
 /** Leaves of a block, from `first` on. */
 export interface LeafSpan {

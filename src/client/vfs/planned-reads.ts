@@ -1,9 +1,9 @@
 import { settlesWithin } from '../../base/async.ts';
+import { PARTIAL_FETCH_COST_BYTES } from '../../base/limits.ts';
 import { nameOf } from '../../content/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockName } from '../../ports/block-service.ts';
 import type { FileStart } from '../../ports/whole-files.ts';
-import { PARTIAL_FETCH_COST_BYTES } from '../limits.ts';
 import type { VfsComponents } from './components.ts';
 
 /** Prefetch for callers that tell what they will read. The other kinds have to guess that. */
