@@ -37,21 +37,9 @@ const awsSdkApart = {
     onResolve({ filter: /\/aws-sdk\.ts$/ }, () => ({ path: './aws-sdk.cjs', external: true })),
 };
 
-// Scripts run the commands on files in loops, and these need half of the program. So brief.cjs
-// leaves out the actions of all commands but those of src/cli/brief-commands.ts.
-const briefActionsOnly = {
-  name: 'brief-actions-only',
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /\/(commands|daemon|setup|volumes)\// }, ({ kind, importer, path }) => {
-      const isAction = kind === 'dynamic-import' && importer.includes('/src/cli/definitions/');
-      return isAction && !/\/commands\/(files\/|status\.ts)/.test(path)
-        ? { path, external: true }
-        : undefined;
-    }),
-};
-
-const script = {
+await build({
   ...common,
+  entryPoints: { program: 'src/cli/main.ts', keeper: 'src/cli/keeper-entry.ts' },
   outdir: stage,
   outExtension: { '.js': '.cjs' },
   format: 'cjs',
@@ -65,12 +53,6 @@ const script = {
   lineLimit: 120,
   legalComments: 'linked',
   plugins: [...common.plugins, awsSdkApart],
-};
-await build({ ...script, entryPoints: { program: 'src/cli/main.ts', keeper: 'src/cli/keeper-entry.ts' } });
-await build({
-  ...script,
-  entryPoints: { brief: 'src/cli/main.ts' },
-  plugins: [...script.plugins, briefActionsOnly],
 });
 const program = readFileSync(`${stage}/program.cjs`);
 // The object `z` or `z.core` brings all of zod with its translations, which each command would load.

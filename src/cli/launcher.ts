@@ -1,7 +1,6 @@
 /**
  * Becomes dist/cli/main.js. It turns on the compile cache of Node.js, and then runs program.cjs,
- * which is main.ts with all that it imports. A mount in the foreground runs keeper.cjs instead,
- * and a brief command runs the smaller brief.cjs.
+ * which is main.ts with all that it imports. A mount in the foreground runs keeper.cjs instead.
  */
 
 import { mkdirSync } from 'node:fs';
@@ -12,7 +11,6 @@ import { MIB } from '../base/limits.ts';
 import { standardLog } from '../io/log/log-file.ts';
 import { memoryLimit } from '../io/os/cgroups.ts';
 import { isPrivateFolder } from '../io/os/state-folder.ts';
-import { isBrief } from './brief-commands.ts';
 import type * as KeeperEntry from './keeper-entry.ts';
 
 /** Node.js 20 lacks the function. */
@@ -55,4 +53,4 @@ if (process.platform === 'linux' && !isWorker && process.argv.includes('mount'))
   if (wantsKeeper(process.argv.slice(2))) await runKeeper();
 }
 useCompileCache();
-load(isBrief(process.argv.slice(2)) ? './brief.cjs' : './program.cjs');
+load('./program.cjs');

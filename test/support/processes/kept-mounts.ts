@@ -14,7 +14,7 @@ export const CLONE = path.dirname(RINGFS_SCRIPT);
 /** A copy of the program, as a package would install it. */
 export function install(): { readonly ringfs: string; readonly overwrite: (prefix: string) => void } {
   const root = fs.mkdtempSync(path.join(tmpdir(), 'package-'));
-  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'dist/cli/brief.cjs', 'ringfs']) {
+  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs']) {
     fs.cpSync(path.join(CLONE, name), path.join(root, name));
   }
   fs.symlinkSync(path.join(CLONE, 'node_modules'), path.join(root, 'node_modules'));
