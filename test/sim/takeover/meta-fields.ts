@@ -39,7 +39,7 @@ const changesOf = ({ changes }: PendingBatch): unknown =>
 
 export const META_FIELDS: Rules = {
   MetaClient: {
-    volatile: { 'hits misses #commitCount': COUNTS, 'cached counts': PORT, '#closed': ENDING },
+    volatile: { 'hits misses #commitCount': COUNTS, 'cached besideCommits counts': PORT, '#closed': ENDING },
   },
   ClientState: {
     same: 'host root hasPath stale writeBehind #timeoutMs #isHard',

@@ -57,6 +57,7 @@ export const VFS_FIELDS: Rules = {
       '#closing syncWaits': 'The successor of a worker that was told to end is told so again.',
       '#takeover': TASKS,
       load: COUNTS,
+      bodies: CALLS,
     },
   },
   VfsCore: {
@@ -196,6 +197,7 @@ export const VFS_FIELDS: Rules = {
   Compactor: 'A compaction changes no content. The next writes to the file start it again.',
   BlocksAhead: 'It holds blocks until the ring has them. A successor builds them from the recorded writes.',
   WholeContents: SPEED,
+  Gatherer: CALLS,
   FileReadAhead: SPEED,
   ReadAhead: SPEED,
   WindowShare: SPEED,
