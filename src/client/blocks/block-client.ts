@@ -235,11 +235,7 @@ export class BlockClient implements BlockService {
       cache: this.#cache,
       buffers: this.buffers,
       decode: (name, leaves) => this.#workers.decode(leaves, this.#cipherOf(name)),
-      fetch: async (name, question) => {
-        const fetched = await this.#fetch(question);
-        if (fetched.bad.length > 0) void this.#repairWhole(name, fetched.bad);
-        return fetched;
-      },
+      fetch: (name, question) => this.#fetch(name, question),
       onHot: (id) => void this.#fetchAhead(id, false),
     });
   }
@@ -425,7 +421,11 @@ export class BlockClient implements BlockService {
       if (block?.compressed !== undefined) buffers.release(block.compressed);
       return block && { ...block, first: 0, length: block.data.length };
     };
-    const fetched = await this.#fetch({ id, request: { blockId: fromHex(id), compressed: true }, check });
+    const fetched = await this.#fetch(name, {
+      id,
+      request: { blockId: fromHex(id), compressed: true },
+      check,
+    });
     // No reader may join a fetch that has released its block.
     this.#flights.delete(name);
     const { data, content } = fetched.content;
@@ -445,14 +445,18 @@ export class BlockClient implements BlockService {
   }
 
   /** The readers of a fetch share its deadline. Only their signals are their own. */
-  #fetch(question: Question<CheckedLeaves>): Promise<Fetched<CheckedLeaves>> {
+  #fetch(name: BlockName, question: Question<CheckedLeaves>): Promise<Fetched<CheckedLeaves>> {
     const deadline = this.#deadline('reading a block');
     deadline.check();
-    return deadline.race(this.#load(question, deadline));
+    return deadline.race(this.#load(name, question, deadline));
   }
 
   /** From the cache on disk, or else from the nodes. */
-  async #load(question: Question<CheckedLeaves>, deadline: Deadline): Promise<Fetched<CheckedLeaves>> {
+  async #load(
+    name: BlockName,
+    question: Question<CheckedLeaves>,
+    deadline: Deadline,
+  ): Promise<Fetched<CheckedLeaves>> {
     if (this.#c.leafCache !== undefined) {
       const cached = await this.#fromDisk(question);
       if (cached !== undefined) return { content: cached, bad: [] };
@@ -472,6 +476,7 @@ export class BlockClient implements BlockService {
       const { data, content } = fetched.content;
       if (this.#c.leafCache !== undefined) this.buffers.disown(data);
       else if (data !== content) this.buffers.release(data);
+      if (fetched.bad.length > 0) void this.#repairWhole(name, fetched.bad);
     }
     return fetched;
   }
