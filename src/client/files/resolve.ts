@@ -37,19 +37,29 @@ export interface TreeNames extends Partial<Pick<Tree, 'root' | 'followLinks' | '
 
 type Lookups = Pick<TreeMeta, 'lookup' | 'besideCommits'>;
 
-/**
- * A lookup that needs no request because this client changes other names. The times, size, links
- * and versions of a directory may lack those changes.
- */
-export function lookupOnWay(
+type Lookup = (
   meta: Lookups,
   parent: Ino,
   name: Uint8Array,
   signal?: AbortSignal,
-): Promise<Attr | undefined> {
-  const known = meta.besideCommits?.lookup(parent, name);
-  return known === undefined ? meta.lookup(parent, name, signal) : Promise.resolve(known ?? undefined);
+) => Promise<Attr | undefined>;
+
+/** Answers from `besideCommits` if the name is free, or if `suffices` accepts its attributes. */
+function lookupBesideCommits(suffices: (known: Attr) => boolean): Lookup {
+  return (meta, parent, name, signal) => {
+    const known = meta.besideCommits?.lookup(parent, name);
+    if (known === null) return Promise.resolve(undefined);
+    return known !== undefined && suffices(known)
+      ? Promise.resolve(known)
+      : meta.lookup(parent, name, signal);
+  };
 }
+
+/**
+ * A lookup that needs no request because this client changes other names. The times, size, links
+ * and versions of a directory may lack those changes.
+ */
+export const lookupOnWay: Lookup = lookupBesideCommits(() => true);
 
 /** The same for the attributes of an inode. */
 export function attrOnWay(
@@ -62,16 +72,7 @@ export function attrOnWay(
 }
 
 /** Like `lookupOnWay`, but all attributes are current. */
-export function lookupName(
-  meta: Lookups,
-  parent: Ino,
-  name: Uint8Array,
-  signal?: AbortSignal,
-): Promise<Attr | undefined> {
-  const known = meta.besideCommits?.lookup(parent, name);
-  if (known === undefined || (known !== null && isDirectory(known))) return meta.lookup(parent, name, signal);
-  return Promise.resolve(known ?? undefined);
-}
+export const lookupName: Lookup = lookupBesideCommits((known) => !isDirectory(known));
 
 /**
  * Resolves `path` from the root of the tree (path_resolution(7)). Absolute symbolic links start
