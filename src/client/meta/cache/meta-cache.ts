@@ -567,17 +567,11 @@ export class MetaCache {
   }
 }
 
-/** More edits are grouped, so that the cost of a commit is linear in its files. */
-const SEARCHED_EDITS_MAX = 8;
-
 /** Finds the edits of an inode. They are undefined if `edits` is. */
 function editsByInode<Edit>(
   edits: readonly Edit[] | undefined,
   inoOf: (edit: Edit) => number,
 ): (ino: number) => Edit[] | undefined {
-  if (edits === undefined || edits.length <= SEARCHED_EDITS_MAX) {
-    return (ino) => edits?.filter((edit) => inoOf(edit) === ino);
-  }
-  const groups = groupBy(edits, inoOf);
-  return (ino) => groups.get(ino) ?? [];
+  const groups = edits && groupBy(edits, inoOf);
+  return (ino) => groups && (groups.get(ino) ?? []);
 }
