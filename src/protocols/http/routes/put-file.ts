@@ -1,4 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
+import { instantOfMs } from '../../../base/instant.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { type NewContent, writeFileAt } from '../../../client/files/replace-file.ts';
@@ -50,8 +51,7 @@ function finishingOf(
   if (upload !== undefined && Number(headers['content-length'] ?? 0) > 0) throw unwantedBody();
   const length = numberOf(size, 'size', 0, FILE_SIZE_BYTES_MAX);
   const ms = numberOf(modified, 'modified', 0, Number.MAX_SAFE_INTEGER);
-  const mtime = { sec: Math.floor(ms / 1000), nsec: (ms % 1000) * 1e6 };
-  const describe = ms > 0 ? () => ({ attributes: { mtime } }) : undefined;
+  const describe = ms > 0 ? () => ({ attributes: { mtime: instantOfMs(ms) } }) : undefined;
   if (upload === undefined) return { describe };
   const prepare = async (file: OpenFile): Promise<void> => {
     // A chunked body has no Content-Length.
