@@ -5,7 +5,7 @@ import { numberOfKey, TABLE } from '../keys.ts';
 import { rowHash } from '../row-hash.ts';
 import { CHUNK } from '../rows.ts';
 import type { RowSource } from '../types.ts';
-import { allChunks, extentsInBlocks, isWhole, type Piece, rowsOfInode } from './scans.ts';
+import { allChunks, isWhole, type Piece, rowsOfInode } from './scans.ts';
 
 /** Finds content of purged versions that stays, because other rows have it too. */
 
@@ -98,8 +98,9 @@ export async function hasOverwrittenBytes(source: RowSource, ino: number): Promi
   const pieces = new BlockPieces();
   const blocks = new Map<string, Extent>();
   for await (const [, value] of rowsOfInode(source, TABLE.chunk, ino)) {
-    if (CHUNK.decode(value).extents.some(isCutPiece)) return true;
-    for (const extent of extentsInBlocks(value).filter((each) => !isPacked(each))) {
+    const { extents } = CHUNK.decode(value);
+    if (extents.some(isCutPiece)) return true;
+    for (const extent of extents.filter((each) => each.blockId.length > 0 && !isPacked(each))) {
       pieces.add(extent);
       blocks.set(toBinary(extent.blockId), extent);
     }
