@@ -1,7 +1,5 @@
-import type { Stats } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { type DiskCalls, diskCallsFor } from '../../io/os/disk-calls.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { S3Access, S3Keys } from '../../protocols/s3/access.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -53,22 +51,19 @@ function accessOf({ accessKey, secretKey, buckets, readOnly = false }: Entry): S
 export class S3KeysFile implements S3Keys {
   readonly #file: string;
   readonly #logger: Logger;
-  /** Each request looks at the file. */
-  readonly #disk: DiskCalls;
   #keys: ReadonlyMap<string, S3Access> = new Map();
   /** Distinguishes states of the file. */
   #state = '';
   #reading: Promise<void> | undefined;
 
-  private constructor(file: string, logger: Logger, disk: DiskCalls) {
-    this.#disk = disk;
+  private constructor(file: string, logger: Logger) {
     this.#file = file;
     this.#logger = logger;
   }
 
   /** Throws CliError if the file cannot be used. */
   static async open(file: string, logger: Logger): Promise<S3KeysFile> {
-    const keys = new S3KeysFile(file, logger, await diskCallsFor(file));
+    const keys = new S3KeysFile(file, logger);
     await keys.#read();
     return keys;
   }
@@ -95,7 +90,7 @@ export class S3KeysFile implements S3Keys {
     const refuse = (reason: string, advice: string): never => {
       throw new CliError(`the S3 keys in ${this.#file} cannot be used: ${reason}`, advice);
     };
-    const found = await this.#stat().catch((error: unknown) => error as Error);
+    const found = await stat(this.#file).catch((error: unknown) => error as Error);
     const state =
       found instanceof Error ? found.message : `${found.ino} ${found.mtimeMs} ${found.ctimeMs} ${found.size}`;
     if (state === this.#state) return;
@@ -117,10 +112,6 @@ export class S3KeysFile implements S3Keys {
     this.#keys = new Map(entries);
     if (this.#keys.size < entries.length) refuse('it has the same accessKey twice', 'remove one of them');
     this.#logger.info({ file: this.#file, keys: entries.length }, 'the S3 keys were read');
-  }
-
-  async #stat(): Promise<Stats> {
-    return await this.#disk.stat(this.#file);
   }
 
   async #parse(): Promise<unknown> {

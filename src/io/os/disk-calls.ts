@@ -9,7 +9,6 @@ type Answer<T> = T | Promise<T>;
 export interface DiskCalls {
   /** Undefined after any error. */
   lstat(path: Buffer): Answer<fs.Stats | undefined>;
-  stat(path: string): Answer<fs.Stats>;
   open(path: Buffer | string, flags: string | number, mode?: number): Answer<number>;
   fstat(fd: number): Answer<fs.BigIntStats>;
   fchmod(fd: number, mode: number): Answer<void>;
@@ -24,7 +23,6 @@ const fstat = promisify(fs.fstat);
 
 const POOLED: DiskCalls = {
   lstat: (path) => fs.promises.lstat(path).catch(() => undefined),
-  stat: (path) => fs.promises.stat(path),
   open: promisify(fs.open),
   fstat: (fd) => fstat(fd, { bigint: true }),
   fchmod: promisify(fs.fchmod),
@@ -45,7 +43,6 @@ const DIRECT: DiskCalls = {
       return undefined;
     }
   },
-  stat: (path) => fs.statSync(path),
   open: fs.openSync,
   fstat: (fd) => fs.fstatSync(fd, { bigint: true }),
   fchmod: fs.fchmodSync,
