@@ -74,6 +74,11 @@ export const GATEWAY_IDLE_TIMEOUT_MS = 120_000;
  */
 export const GATEWAY_LINGER_BYTES_MAX = 64 * MIB;
 export const GATEWAY_LINGER_MS = 5_000;
+/**
+ * A body up to this size is sent in one piece, because a stream would cost more than its bytes. The
+ * buffer of a socket takes as much.
+ */
+export const GATEWAY_WHOLE_BODY_BYTES_MAX = 64 * KIB;
 
 // Byte protocols ----------------------------------------------------------------------------------
 /** Silence after which the system asks whether the client is still there (SO_KEEPALIVE). */

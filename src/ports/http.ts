@@ -34,8 +34,8 @@ export interface HttpRequest {
 /** A body that is produced while it is sent. Iterated at most once. */
 export interface HttpStream extends AsyncIterable<Uint8Array> {
   /**
-   * Called once, when the answer was sent or the client has disconnected. Also called if nothing
-   * was iterated.
+   * Called once, when all was read and is on its way, or the client has disconnected. Also called
+   * if nothing was iterated.
    */
   close(): Promise<void>;
 }

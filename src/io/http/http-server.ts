@@ -2,6 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { FsError } from '../../base/errno.ts';
 import { GATEWAY_STOP_TIMEOUT_MS } from '../../base/limits.ts';
@@ -11,10 +12,10 @@ import {
   DAV_METHODS,
   HTTP_METHODS,
   type HttpMethod,
-  type HttpReply,
   type HttpRequest,
   type HttpRoute,
   type HttpService,
+  type HttpStream,
 } from '../../ports/http.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
@@ -27,6 +28,7 @@ import {
 } from '../limits.ts';
 import type { UserGate } from '../tcp/user-gate.ts';
 import { splitAddress } from './split-address.ts';
+import { type Answer, withWholeBody } from './whole-body.ts';
 
 /** The reason of each request's signal. A new one would cost every request a stack trace. */
 const REQUEST_ENDED = new DOMException('This operation was aborted', 'AbortError');
@@ -66,6 +68,7 @@ export class HttpServer {
   readonly #stats = new RequestStats();
   /** Requests whose clients wait for `100 Continue` before they send the body. */
   readonly #expecting = new WeakMap<IncomingMessage, ServerResponse>();
+  #turn: Promise<void> | undefined;
   #receivedBytes = 0;
   #sentBytes = 0;
   #inFlight = 0;
@@ -181,7 +184,7 @@ export class HttpServer {
     request: FastifyRequest,
     reply: FastifyReply,
     { handle, forEverybody = false }: HttpRoute,
-  ): Promise<HttpReply> {
+  ): Promise<Answer> {
     const gone = new AbortController();
     reply.raw.once('close', () => gone.abort(REQUEST_ENDED));
     // With this listener, Node leaves an idle socket open. A complete request waits for the server.
@@ -197,13 +200,25 @@ export class HttpServer {
         const refusal = await this.#gate.refusalOf(request.raw.socket);
         if (refusal !== undefined) throw new FsError('EACCES', refusal);
       }
+      await this.#endOfTurn();
       this.#service.admit(asked);
-      return await handle(asked);
+      return await withWholeBody(await handle(asked), (body) => this.#closeBody(body));
     } catch (thrown) {
       return this.#service.failure(thrown, pathOf(request.raw));
     } finally {
       reply.raw.off('timeout', idle);
     }
+  }
+
+  /**
+   * Requests that arrive in one turn of the event loop begin together. They then take each step
+   * side by side, which costs less CPU time than one request after the other.
+   */
+  #endOfTurn(): Promise<void> {
+    this.#turn ??= setImmediate().then(() => {
+      this.#turn = undefined;
+    });
+    return this.#turn;
   }
 
   #requestOf(request: FastifyRequest, signal: AbortSignal): HttpRequest {
@@ -235,21 +250,23 @@ export class HttpServer {
     }
   }
 
-  #send(reply: FastifyReply, { status, headers = {}, body }: HttpReply): void {
+  #send(reply: FastifyReply, { status, headers = {}, body }: Answer): void {
     const { raw } = reply;
     void reply.code(status).headers(headers);
     if (!reply.request.raw.complete) raw.once('finish', () => this.#linger(reply.request.raw));
-    if (body === undefined || typeof body === 'string') {
+    if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) {
       this.#sentBytes += reply.request.method === 'HEAD' ? 0 : Buffer.byteLength(body ?? '');
       void reply.send(body);
       return;
     }
-    const close = (): void => {
-      body.close().catch((error: unknown) => this.#logger.warn({ err: error }, 'closing a file failed'));
-    };
+    const close = (): void => this.#closeBody(body);
     if (raw.closed || raw.destroyed) close();
     else raw.once('close', close);
     void reply.send(Readable.from(this.#sent(body, raw), { objectMode: false, highWaterMark: 0 }));
+  }
+
+  #closeBody(body: HttpStream): void {
+    body.close().catch((error: unknown) => this.#logger.warn({ err: error }, 'closing a file failed'));
   }
 
   /**

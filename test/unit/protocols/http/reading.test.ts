@@ -6,6 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { O_WRONLY } from '../../../../src/base/posix.ts';
+import { GATEWAY_WHOLE_BODY_BYTES_MAX } from '../../../../src/io/limits.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
 
@@ -157,14 +158,24 @@ describe('GET of a file', () => {
     });
   }
 
-  it('logs a failure in the middle of the file', async (t) => {
+  it('answers a failure in the middle of a small file with an error, and closes it', async (t) => {
     const { mock } = t.mock.method(fixture.own.vfs, 'read', () => Promise.reject(new FsError('EIO')));
     mock.mockImplementationOnce(() => Promise.resolve([bytes('The')]));
-    await assert.rejects(fixture.ask('/v1/files/fox.txt'));
+    const answer = await fixture.ask('/v1/files/fox.txt');
+    assert.deepEqual([errorOf(answer).code, answer.headers.etag], ['EIO', undefined]);
+    while (fixture.gateway.context.downloads.used > 0) await settle();
+    assert.equal(fixture.own.vfs.stats().handles, 0);
+  });
+
+  it('logs a failure in the middle of the file', async (t) => {
+    await fixture.otherWrites('streamed', 'x'.repeat(GATEWAY_WHOLE_BODY_BYTES_MAX + 1));
+    const { mock } = t.mock.method(fixture.own.vfs, 'read', () => Promise.reject(new FsError('EIO')));
+    mock.mockImplementationOnce(() => Promise.resolve([bytes('The')]));
+    await assert.rejects(fixture.ask('/v1/files/streamed'));
     const lines = fixture.logger.lines.filter(({ message }) => message === 'a reply was cut off');
     assert.deepEqual(
       lines.map(({ fields }) => (fields as { path: string }).path),
-      ['/v1/files/fox.txt'],
+      ['/v1/files/streamed'],
     );
   });
 
