@@ -459,9 +459,4 @@ export interface ConditionalFileSystem extends FileSystem {
    * Throws EAGAIN if the name leads to another file or version, and EOPNOTSUPP below level 7.
    */
   writeOver(ctx: OpContext, source: Omit<CopyFileEnd, 'offset'>, target: Overwrite): Promise<Attr>;
-  /**
-   * unlink(2). If the name leads to another file than `expected`, throws EAGAIN and changes
-   * nothing.
-   */
-  unlink(ctx: OpContext, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<void>;
 }

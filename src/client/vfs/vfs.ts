@@ -280,10 +280,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     );
   }
 
-  unlink(ctx: OpContext, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<void> {
+  unlink(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
     return this.#run(ctx, 'unlink', parent, async (ctx, parent) => {
       checkName(name);
-      await commitExpected(ctx, [op.unlink(parent, name)], expected ? [{ parent, name, ...expected }] : []);
+      await commitExpected(ctx, [op.unlink(parent, name)], []);
     });
   }
 

@@ -32,9 +32,9 @@ export function checkedNames(files: Names, checked: Guard<Rights>): Names {
       await rights.link(ino, parent);
       return await files.link(ctx, ino, parent, name);
     }),
-    unlink: checked(files.unlink, async (ctx, rights, parent, name, expected?) => {
+    unlink: checked(files.unlink, async (ctx, rights, parent, name) => {
       await rights.remove({ parent, name });
-      await files.unlink(ctx, parent, name, expected);
+      await files.unlink(ctx, parent, name);
     }),
     rmdir: checked(files.rmdir, async (ctx, rights, parent, name) => {
       await rights.remove({ parent, name });

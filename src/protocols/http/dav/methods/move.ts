@@ -4,6 +4,7 @@ import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import { unchecked } from '../../../../client/files/person/as-person.ts';
 import { rightsOfTree } from '../../../../client/files/person/tree-rights.ts';
+import { removeFile } from '../../../../client/files/remove-file.ts';
 import { hasTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { empty } from '../../replies.ts';
@@ -97,12 +98,10 @@ async function saveInto(
       await permit(call, source, [{ resource: current, kind: 'write' }]);
     },
   });
-  const { parent, name } = entryOf(source);
-  const copied = { ino: attr.ino as Ino, version: attr.version };
   // Another request may have given the source new content, which then stays.
-  await call.tree.files
-    .unlink({ caller: call.ctx.caller }, parent, name, copied)
-    .catch(unless('EAGAIN', 'ENOENT'));
+  await removeFile({ caller: call.ctx.caller }, call.tree, entryOf(source), attr).catch(
+    unless('EAGAIN', 'ENOENT'),
+  );
 }
 
 /** A file that it replaces passes on its locks. */
