@@ -57,7 +57,8 @@ export class Successor {
 
   /**
    * Replaces `old`, to which `entry` leads. Throws ENOENT, ESTALE or ENODATA if another client has
-   * removed something meanwhile. With `isChecked`, any change of `old` gives EAGAIN.
+   * removed something meanwhile. Any change of `old` gives EAGAIN with `isChecked`, or if the old
+   * inode is to get the writer's attributes.
    */
   async replace(entry: Entry, old: Attr, isChecked: boolean): Promise<Attr> {
     const { tree, ctx } = this.#work;
@@ -75,7 +76,9 @@ export class Successor {
       }
     }
     const xattrs = this.#xattrsFor(old, changes);
-    const target = { ...entry, ino, ...expected, xattrs, attributes: changes.attributes };
+    // These attributes describe the content. They fit only the next version of `old`.
+    const version = isChecked || xattrs.length > 0 ? { version: old.version } : undefined;
+    const target = { ...entry, ino, ...version, xattrs, attributes: changes.attributes };
     const attr = await tree.files.writeOver(ctx, this.#file, target).catch(unless('EOPNOTSUPP'));
     if (attr !== undefined) return attr;
     // Below level 7, other links keep the old content, and the rights may get narrower.

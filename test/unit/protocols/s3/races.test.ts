@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
 import type { S3 } from '@aws-sdk/client-s3';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { RIGHTS_TRIES_MAX, SMALL_FILE_BYTES_MAX } from '../../../../src/client/files/limits.ts';
 import type { FileChange } from '../../../../src/ports/whole-files.ts';
 import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
 import { bytes, ROOT } from '../../../support/mount/vfs-fixture.ts';
@@ -190,4 +191,17 @@ test('a completed upload is not confirmed to a request that names other parts', 
     await assert.rejects(s3.completeMultipartUpload(other), { name: 'NoSuchUpload' });
   }
   assert.equal((await complete()).ETag, first.ETag);
+});
+
+test('a file with hard links has the tag and the metadata of the last upload, after many races', async (t) => {
+  const Bucket = await newBucket();
+  await s3.putObject({ Bucket, Key: 'linked', Body: 'old' });
+  const [bucket, file] = [await inoOf(Bucket), await inoOf(Bucket, 'linked')];
+  await fixture.http.other.vfs.link(ROOT, file, bucket, bytes('twin'));
+  const rival = () => s3.putObject({ Bucket, Key: 'linked', Body: 'rival', Metadata: { rival: 'yes' } });
+  overtake(t, fixture.http.own.vfs, 'writeOver', rival, { times: RIGHTS_TRIES_MAX + 2 });
+  const Body = new Uint8Array(SMALL_FILE_BYTES_MAX + 1);
+  const { ETag } = await s3.putObject({ Bucket, Key: 'linked', Body, Metadata: { last: 'yes' } });
+  const head = await s3.headObject({ Bucket, Key: 'twin' });
+  assert.deepEqual([head.ETag, head.Metadata?.['last'], head.Metadata?.['rival']], [ETag, 'yes', undefined]);
 });
