@@ -60,8 +60,10 @@ export async function replaceFile(
     throw new FsError('EEXIST', 'the name exists and is no regular file');
   }
   // These checks save the upload. They are made again at the end.
-  await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
-  if (options.checksLate !== true) await options.check?.(old);
+  await passes(old, async () => {
+    await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
+    if (options.checksLate !== true) await options.check?.(old);
+  });
   if (options.prepare !== undefined || options.predecessor !== undefined) {
     return await storeUnnamed(tree, entry, old, options);
   }
@@ -77,6 +79,17 @@ export async function replaceFile(
     );
   } finally {
     await body.close();
+  }
+}
+
+/** Runs the checks of a name. False: its file `old` was deleted meanwhile, so they tell nothing. */
+async function passes(old: Attr | undefined, checks: () => void | Promise<void>): Promise<boolean> {
+  try {
+    await checks();
+    return true;
+  } catch (thrown) {
+    if (old === undefined || !hasCode('ESTALE')(thrown)) throw thrown;
+    return false;
   }
 }
 
@@ -211,7 +224,7 @@ async function takeName(
 ): Promise<Replaced | undefined> {
   for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
     const old = await lookupName(meta, entry.parent, entry.name);
-    await check?.(old, complete.ino);
+    if (!(await passes(old, () => check?.(old, complete.ino)))) continue;
     if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
     if (old !== undefined && complete.ino === undefined && needsSuccessor?.(old) === true) return undefined;
     try {
