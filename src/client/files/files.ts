@@ -504,7 +504,10 @@ export class Files {
       await removeFile(ctx, this.#tree, entry).catch(failed);
     } else if (recursive && isDirectory(attr)) {
       const root = { ...entry, ino: attr.ino as Ino };
-      await removeTree(ctx, this.#tree, root, Number.POSITIVE_INFINITY, onProgress).catch(failed);
+      await removeTree(ctx, this.#tree, root, Number.POSITIVE_INFINITY, {
+        path: pathText(path),
+        onProgress,
+      }).catch(failed);
     } else {
       await this.#tree.files.rmdir(ctx, entry.parent, entry.name).catch(failed);
     }

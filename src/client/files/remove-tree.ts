@@ -6,6 +6,8 @@ import { isDirectory, S_IFDIR } from '../../base/posix.ts';
 import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import { listParts } from '../vfs/listing.ts';
+import { failedAt } from './failed-at.ts';
+import { textOf } from './file-info.ts';
 import { DELETES_IN_FLIGHT_MAX, LIST_ENTRIES } from './limits.ts';
 import { rightsOfTree } from './person/tree-rights.ts';
 import type { Entry } from './resolve.ts';
@@ -15,6 +17,15 @@ export interface Removed {
   readonly removed: number;
   /** False if entries are left for another request. */
   readonly done: boolean;
+}
+
+/** Throws the error, with the path of the current directory and of the names below it. */
+type Locate = (thrown: unknown, ...names: readonly Uint8Array[]) => never;
+
+interface RemovalOptions {
+  /** The path of the root. With it, an error names the entry that has caused it. */
+  readonly path?: string | undefined;
+  readonly onProgress?: ((removed: number) => void) | undefined;
 }
 
 /**
@@ -27,12 +38,17 @@ export async function removeTree(
   tree: Tree,
   root: Entry & { readonly ino: Ino },
   budget: number,
-  onProgress?: (removed: number) => void,
+  { path, onProgress }: RemovalOptions = {},
 ): Promise<Removed> {
   const { meta, files } = tree;
   // A directory that has to stay keeps its entries.
   await rightsOfTree(tree, ctx.signal)?.remove(root).catch(unless('ESTALE'));
   const stack = [root];
+  const located: Locate = (thrown, ...more) => {
+    const names = [...stack.slice(1).map(({ name }) => name), ...more].map(textOf);
+    if (path === undefined || names.length === 0) throw thrown;
+    return failedAt([path.replace(/\/+$/, ''), ...names].join('/'), ctx.signal)(thrown);
+  };
   let removed = 0;
   for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
     if (removed >= budget) return { removed, done: false };
@@ -42,7 +58,7 @@ export async function removeTree(
       const entries = await firstEntries(meta, ino, page, ctx.signal);
       const directory = entries.find((entry) => entry.type === S_IFDIR);
       const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
-      await removeNames({ tree, ctx }, ino, names);
+      await removeNames({ tree, ctx }, ino, names, located);
       removed += names.length;
       onProgress?.(removed);
       if (directory !== undefined) {
@@ -61,7 +77,7 @@ export async function removeTree(
       // Another client has deleted the directory, or has put a file in its place.
       const { code } = asFsError(thrown);
       const mayBeGone = code === 'ESTALE' || (code === 'ENOTDIR' && top !== root);
-      if (!mayBeGone || (await hasItsName(meta, top, ctx.signal))) throw thrown;
+      if (!mayBeGone || (await hasItsName(meta, top, ctx.signal))) located(thrown);
       stack.pop();
     }
   }
@@ -72,7 +88,12 @@ export async function removeTree(
  * Removes names that are no directories, in one commit. That commit fails as a whole if one name is
  * refused, or was changed by another client. Each name then gets its own verdict.
  */
-async function removeNames({ tree, ctx }: Work, parent: Ino, names: readonly Uint8Array[]): Promise<void> {
+async function removeNames(
+  { tree, ctx }: Work,
+  parent: Ino,
+  names: readonly Uint8Array[],
+  located: Locate,
+): Promise<void> {
   if (names.length > 1) {
     const changes = names.map((name) => ({ type: 'remove', entry: { parent, name } }) as const);
     try {
@@ -83,7 +104,9 @@ async function removeNames({ tree, ctx }: Work, parent: Ino, names: readonly Uin
     }
   }
   await forEachLimited(names, DELETES_IN_FLIGHT_MAX, (name) =>
-    done(tree.files.unlink(ctx, parent, name), 'ENOENT', 'EISDIR'),
+    done(tree.files.unlink(ctx, parent, name), 'ENOENT', 'EISDIR').catch((thrown: unknown) =>
+      located(thrown, name),
+    ),
   );
 }
 

@@ -38,8 +38,19 @@ describe('the removal of a page of names', () => {
   it('removes the names before one that is refused', async () => {
     const { ann, root } = await treeWith(40);
     await root.setAttributes(nameOf(39), { uid: 1002 }, { followLinks: false });
-    await assert.rejects(ann.remove('/top/dir', { recursive: true }), { code: 'EPERM' });
+    await assert.rejects(ann.remove('/top/dir', { recursive: true }), { code: 'EPERM', path: nameOf(39) });
     assert.equal((await root.stat('/top/dir')).size, 1);
+  });
+
+  it('names a subdirectory that is refused', async () => {
+    const { ann, root } = await treeWith(1);
+    await root.mkdir('/top/dir/closed');
+    await root.setAttributes('/top/dir/closed', { mode: 0o700 });
+    await root.write('/top/dir/closed/file', 'x');
+    await assert.rejects(ann.remove('/top/dir/', { recursive: true }), {
+      code: 'EACCES',
+      path: '/top/dir/closed',
+    });
   });
 
   it('goes on if another client removes one name, and makes another one a directory', async () => {
