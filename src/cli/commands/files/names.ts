@@ -8,7 +8,7 @@ import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { MkdirFlags, MvFlags, RmFlags } from '../../definitions/files.ts';
 import { errandsInTree } from './cluster-files.ts';
-import { forEachPath, nameTaken, treePathText } from './paths.ts';
+import { forEachPath, nameTaken, pathError, treePathText } from './paths.ts';
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;
@@ -28,7 +28,8 @@ export async function runRm(paths: readonly string[], flags: RmFlags): Promise<v
         } else await files.remove(path, { recursive, onProgress });
         if (tells) await tell(treePathText(rootedPath(path)));
       } catch (thrown) {
-        if (flags.force !== true || asFsError(thrown).code !== 'ENOENT') throw thrown;
+        const { code, path: obstacle = path } = asFsError(thrown);
+        if (flags.force !== true || code !== 'ENOENT') throw pathError(obstacle, thrown);
       } finally {
         bar.end();
       }
