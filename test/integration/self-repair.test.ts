@@ -47,6 +47,8 @@ describe('a server with damaged or lost metadata', () => {
     await group.healthy();
     writeFileSync(path.join(group.root, 'file'), content);
     assert.equal(run('put', path.join(group.root, 'file'), '/file').status, 0);
+    // A put needs only two of the three copies.
+    await until('all servers have the block', () => run('fsck').status === 0);
   });
   after(() => group.close());
 
@@ -66,9 +68,13 @@ describe('a server with damaged or lost metadata', () => {
     assert.equal(health, 'degraded');
     assert.match(detail, /is damaged \(the rows at log index \d+ have the hash/);
     await servesAsLeader('s3');
+    // The block node joins the ring by itself, before or after the repair of the metadata.
+    await until('the ring is whole', async () =>
+      (await group.status()).servers.every(({ ring }) => ring?.members === 3),
+    );
     const { status, stdout } = run('fsck', '--json');
     const states = JSON.parse(stdout).metadataReplicas.map(({ state }: { state: string }) => state);
-    assert.deepEqual([states, status], [['sound', 'sound', 'sound'], 0]);
+    assert.deepEqual([states, status], [['sound', 'sound', 'sound'], 0], stdout);
   });
 
   it('notices that its log and its segments are deleted while it runs', async () => {
