@@ -47,7 +47,7 @@ import { commitCall } from './ops/commit-call.ts';
 import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
-import { commitExpected, link, linkOver, makeNode, symlink } from './ops/make.ts';
+import { link, linkOver, makeNode, symlink } from './ops/make.ts';
 import { create, open, opendir, releaseUnclaimed, tmpfile } from './ops/open.ts';
 import { rename } from './ops/rename.ts';
 import { seekData, seekHole } from './ops/seek.ts';
@@ -283,7 +283,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   unlink(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
     return this.#run(ctx, 'unlink', parent, async (ctx, parent) => {
       checkName(name);
-      await commitExpected(ctx, [op.unlink(parent, name)], []);
+      await commitCall(ctx, [op.unlink(parent, name)]);
     });
   }
 
