@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
 import { decodeText } from '../../../base/text-file.ts';
 import { makeDirectoryAt } from '../../../client/files/make-directory.ts';
-import { removeChecked } from '../../../client/files/remove-file.ts';
+import { removeChecked, removeFile } from '../../../client/files/remove-file.ts';
 import { removeTree } from '../../../client/files/remove-tree.ts';
 import { type Entry, type Place, resolveName } from '../../../client/files/resolve.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
@@ -41,7 +41,7 @@ export async function deleteFile(context: GatewayContext, request: HttpRequest):
   if (attr === undefined) throw new FsError('ENOENT');
   if (entry === undefined) throw new FsError('EBUSY');
   if (!isDirectory(attr)) {
-    if (!isConditional(headers)) await tree.files.unlink(ctx, entry.parent, entry.name);
+    if (!isConditional(headers)) await removeFile(ctx, tree, entry);
     else await removeChecked(ctx, tree, entry, attr, (found) => checkFile(headers, found));
     return empty(204);
   }
