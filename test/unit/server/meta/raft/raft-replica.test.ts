@@ -129,6 +129,8 @@ for (const [kind, storageKind] of Object.entries(KINDS)) {
       const leader = await cluster.elect();
       await cluster.until(() => leader.status().firstIndex > 100, 'compaction');
       assert.ok(leader.status().lastIndex - leader.status().firstIndex < 150);
+      // ThriftySender may hold all missed entries until the next heartbeat, which must get lost.
+      await cluster.wait(500);
       await cluster.start(away);
       await cluster.untilCaughtUp();
       assert.deepEqual(cluster.network.snapshotsTo, [away]);
