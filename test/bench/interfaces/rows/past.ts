@@ -1,5 +1,6 @@
 /** Backups and history, on what `put` has stored. The peers work on the local disk. */
 import * as fs from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { changed, expectNames, expectSet, type FileSet, firstOf, readSet, writeSet } from '../file-sets.ts';
 import { expectStored, ringfs, run } from '../programs.ts';
 import { type Row, SECRET, type Turn, unitOf } from '../row.ts';
@@ -100,6 +101,8 @@ const besideDisk = (
   async run(turn) {
     const set = storedTree(turn);
     if (turn.kind === 'ringfs') {
+      // History keeps only a state that lasts for 2 s, and `undelete` needs the whole clone.
+      await setTimeout(2_000);
       await turn.timed(() => ringfs(turn.system, ...ours(`/${set.name}`, `/${set.name}-clone`)));
     } else {
       const words = theirs(turn.source(set), `${turn.folder}/${set.name}-clone`);
