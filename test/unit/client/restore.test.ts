@@ -359,6 +359,42 @@ describe('an undelete of a directory', () => {
       for (const path of stale) assert.equal(await site.attr(path), undefined);
     }));
 
+  for (const waitMs of [0, 2_000]) {
+    it(`says whether all is back of a directory that was removed ${waitMs} ms after its move`, () =>
+      HistorySite.run(async (site) => {
+        await site.make(...TREE);
+        const at = await site.later();
+        const whole = await pathsOf(site, '/p');
+        await site.move('/p', '/q');
+        if (waitMs > 0) await site.later(waitMs);
+        await site.remove('/q', 400);
+        await site.later();
+        const { partial } = await site.history.undelete('/q');
+        const isWhole = (await pathsOf(site, '/q')).length === whole.length;
+        assert.deepEqual([isWhole, partial], waitMs > 0 ? [true, undefined] : [false, true]);
+        await site.history.restore('/p', { at });
+        assert.deepEqual(await pathsOf(site, '/p'), whole);
+      }));
+  }
+
+  for (const [when, isBefore, waitMs] of [
+    ['just before its move', true, 0],
+    ['just after its move, and long before the rest', false, 2 * REMOVAL_PAUSE_MS_MAX],
+  ] as const) {
+    it(`does not miss a file that the directory has lost ${when}`, () =>
+      HistorySite.run(async (site) => {
+        await site.make(...TREE);
+        await site.later();
+        if (isBefore) await site.remove('/p/d/a');
+        await site.move('/p', '/q');
+        if (!isBefore) await site.remove('/q/d/a');
+        await site.later(2_000 + waitMs);
+        await site.remove('/q', 400);
+        await site.later();
+        assert.equal((await site.history.undelete('/q')).partial, undefined);
+      }));
+  }
+
   it('names the removal of the previous directory, however long a program has used the new one', () =>
     HistorySite.run(async (site) => {
       await site.make(...TREE);

@@ -67,13 +67,19 @@ export async function runUndelete(typed: string, flags: UndeleteFlags): Promise<
         ? `${done.to} ${done.omitted?.count ? 'gets nothing back' : 'lacks nothing'} ${asOf(done)}; for earlier removals, add --at`
         : `${didOrWould(flags, 'brought back', 'bring back')} ${done.to} ${asOf(done)}: ${sumsText(done)}`;
     reportCopy(flags, done, line);
-    if (flags.json === true) return;
-    const advice = `to get that back too, run: ringfs undelete ${quoted(typed)} --at`;
-    if (done.earlier !== undefined) warn(`more was removed there shortly before; ${advice} ${done.earlier}`);
-    if (done.former !== undefined) {
-      warn(`an earlier directory of this name was removed; ${advice} ${done.former}`);
-    }
+    if (flags.json !== true) tellOtherRemovals(typed, done);
+    if (done.partial !== true) return;
+    throw new CliError(
+      `${printable(typed)} lacks the files that were removed first, because the directory had only just got that path`,
+      'if it was moved there, see: ringfs history PREVIOUS-PATH',
+    );
   });
+}
+
+function tellOtherRemovals(typed: string, { earlier, former }: Restored): void {
+  const advice = `to get that back too, run: ringfs undelete ${quoted(typed)} --at`;
+  if (earlier !== undefined) warn(`more was removed there shortly before; ${advice} ${earlier}`);
+  if (former !== undefined) warn(`an earlier directory of this name was removed; ${advice} ${former}`);
 }
 
 export async function runClone(source: string, target: string, flags: CloneFlags): Promise<void> {

@@ -76,6 +76,11 @@ export interface Restored extends RestoreOutcome {
   readonly earlier?: string;
   /** Of an undelete, if a previous directory with the path was removed. This `at` has its files. */
   readonly former?: string;
+  /**
+   * Of an undelete, if the removal began just after the directory had got its path. The files that
+   * went first are not back. History may have them under the previous path.
+   */
+  readonly partial?: true;
   /** Of an undelete or a dry run: the first 1,000 sources. A directory ends with a slash. */
   readonly paths?: readonly string[];
   /** Of an undelete or a dry run: the entries that only the option `all` brings back. */
@@ -134,11 +139,12 @@ export class Restoring {
     if (removal === undefined) {
       return this.#withPlan(await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now));
     }
-    const { earlier, former } = removal;
+    const { earlier, former, partial } = removal;
     return {
       ...this.#withPlan(await this.#undo(names, removal, now)),
       ...(earlier !== undefined && { earlier: momentName(earlier) }),
       ...(former !== undefined && { former: momentName(former) }),
+      ...(partial === true && { partial }),
     };
   }
 

@@ -56,7 +56,8 @@ export async function momentBeforeRemoval(
     if (found !== undefined) return last.removals > 0 ? { ...found, former: run.moment } : found;
     const previous = await removalShortlyBefore(reader, span, run.moment);
     const earlier = previous && (await beginningOf(reader, span, previous)).moment;
-    found = { ...run, earlier, end: (await momentAfter(reader.source, last.from.index))?.index };
+    const end = (await momentAfter(reader.source, last.from.index))?.index;
+    found = { ...run, earlier, end, partial: (await beganOnArrival(reader, span, run.moment)) || undefined };
   }
   return found;
 }
@@ -69,6 +70,21 @@ async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | u
     if (steps > SEARCH_STEPS_MAX) break;
   }
   return undefined;
+}
+
+/**
+ * Whether a run that `moment` seems to precede has begun earlier, just after the directory was
+ * moved to its path. No moment then has the whole directory at that path.
+ */
+async function beganOnArrival(reader: Reader, span: PathSpan, moment: number): Promise<boolean> {
+  const before = await readableBefore(reader, moment);
+  if (before === undefined || before.index > span.born) return false;
+  const first = await momentAfter(reader.source, before.index);
+  const second = await momentAfter(reader.source, moment);
+  if (first === undefined || (second ?? first).elapsedMs - first.elapsedMs > REMOVAL_PAUSE_MS_MAX) {
+    return false;
+  }
+  return (await intervalOf(reader, span.ino, before, moment, span.born)).removals > 0;
 }
 
 /** The bounds of a run are a guess. So the user is told of removals just outside of them. */
@@ -125,7 +141,14 @@ async function* intervalsOf(reader: Reader, span: PathSpan, before: number): Asy
   }
 }
 
-async function intervalOf(reader: Reader, root: number, from: Moment, to: number): Promise<Interval> {
+/** Counts the events after the log index `after`. */
+async function intervalOf(
+  reader: Reader,
+  root: number,
+  from: Moment,
+  to: number,
+  after = from.index,
+): Promise<Interval> {
   const interval: Interval = {
     from,
     removals: 0,
@@ -137,7 +160,7 @@ async function intervalOf(reader: Reader, root: number, from: Moment, to: number
   const inside = new Map<number, boolean>([[0, false]]);
   const added = new Set<number>();
   await reader.pause();
-  for await (const { session, events } of journalRows(reader.source, from.index, to)) {
+  for await (const { session, events } of journalRows(reader.source, after, to)) {
     interval.events += events.length;
     for (const event of events) {
       if (isStagingName(event.name)) continue;

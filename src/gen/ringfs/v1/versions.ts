@@ -132,7 +132,11 @@ export interface Removal {
     | number
     | undefined;
   /** The last one before the removal of the previous directory with this path, if there was one. */
-  former?: number | undefined;
+  former?:
+    | number
+    | undefined;
+  /** The run began before the first moment in which the directory has this path. */
+  partial?: boolean | undefined;
 }
 
 /** Asks how many names inodes have. An undelete tells a move from a removal by that. */
@@ -886,7 +890,7 @@ export const FindRemoval: MessageFns<FindRemoval> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { moment: 0, next: undefined, earlier: undefined, end: undefined, former: undefined };
+  return { moment: 0, next: undefined, earlier: undefined, end: undefined, former: undefined, partial: undefined };
 }
 
 export const Removal: MessageFns<Removal> = {
@@ -905,6 +909,9 @@ export const Removal: MessageFns<Removal> = {
     }
     if (message.former !== undefined) {
       writer.uint32(40).uint64(message.former);
+    }
+    if (message.partial !== undefined) {
+      writer.uint32(48).bool(message.partial);
     }
     return writer;
   },
@@ -960,6 +967,14 @@ export const Removal: MessageFns<Removal> = {
             }
 
             message.former = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.partial = reader.bool();
             continue;
           }
         }

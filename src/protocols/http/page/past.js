@@ -77,7 +77,7 @@ function tell(text, isFailure = false) {
 /**
  * Asks before it leaves out files that history has not kept. Undefined if the user declines.
  * @param {string} url with a query
- * @returns {Promise<{ replaced: string | null, skipped: { count: number }, earlier?: string,
+ * @returns {Promise<{ replaced: string | null, skipped: { count: number }, earlier?: string, partial?: true,
  *   settings?: { kind: string, path: string, problem?: string }[] } | undefined>}
  */
 async function bringBack(url, isFolder = false) {
@@ -231,7 +231,7 @@ export function showDeleted(folder, after, isAgain = false) {
         const done = await bringBack(`/v1/undelete${path}?`, type === 'directory');
         if (done === undefined) return '';
         const more = ' More was deleted from it shortly before, and is not back.';
-        return `“${name}” is back.${done.earlier === undefined ? '' : more}${lostSettings(done)}`;
+        return `“${name}” is back.${done.earlier === undefined && done.partial !== true ? '' : more}${lostSettings(done)}`;
       };
       const versions = plainButton('Versions', `of ${name}`, () => showVersions({ path, name }));
       const actions = [

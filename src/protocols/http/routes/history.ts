@@ -121,5 +121,6 @@ function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpRe
     ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier, paths, omitted },
     replaced: replaced ?? null,
     settings: restored.settings,
+    partial: restored.partial,
   });
 }
