@@ -37,6 +37,13 @@ const textOf = (rights: Grant): string =>
 
 export const isSameGrant = (a: Grant, b: Grant): boolean => textOf(a) === textOf(b);
 
+/** Takes from `other` what a user database decides. Undefined if `rights` follow no such account. */
+export function withGroupsOf<Rights extends Grant>(rights: Rights, other: Grant): Rights | undefined {
+  const { squash, groups, groupsSource } = other;
+  const isFollowed = rights.account !== undefined && squash?.uid === rights.squash?.uid;
+  return isFollowed ? { ...rights, squash, groups, groupsSource } : undefined;
+}
+
 /** As release 0.4.0 reads these rights. */
 export const belowPermissions = <Rights extends Grant>(rights: Rights): Rights => ({
   ...rights,

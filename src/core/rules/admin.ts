@@ -127,6 +127,8 @@ const clientRights: Rule<ClientRights> = message({
 const changeRights: Rule<ChangeRights> = message({
   seen: optional(clientRights),
   wanted: optional(clientRights),
+  // The leader sets it.
+  isManual: free,
 });
 
 export const clientsRequest: Rule<ClientsRequest> = message({

@@ -1150,7 +1150,11 @@ export interface ChangeRights {
     | ClientRights
     | undefined;
   /** only its rights count, and `added` if the subtree changes */
-  wanted: ClientRights | undefined;
+  wanted:
+    | ClientRights
+    | undefined;
+  /** Set by the leader for an administrator. Groups that have followed the account are no conflict. */
+  isManual?: boolean | undefined;
 }
 
 export interface Groups {
@@ -9755,7 +9759,7 @@ export const ClientRights: MessageFns<ClientRights> = {
 };
 
 function createBaseChangeRights(): ChangeRights {
-  return { seen: undefined, wanted: undefined };
+  return { seen: undefined, wanted: undefined, isManual: undefined };
 }
 
 export const ChangeRights: MessageFns<ChangeRights> = {
@@ -9765,6 +9769,9 @@ export const ChangeRights: MessageFns<ChangeRights> = {
     }
     if (message.wanted !== undefined) {
       ClientRights.encode(message.wanted, writer.uint32(18).fork()).join();
+    }
+    if (message.isManual !== undefined) {
+      writer.uint32(24).bool(message.isManual);
     }
     return writer;
   },
@@ -9796,6 +9803,14 @@ export const ChangeRights: MessageFns<ChangeRights> = {
             }
 
             message.wanted = ClientRights.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isManual = reader.bool();
             continue;
           }
         }

@@ -1,6 +1,6 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
-import { needsPermissions } from '../../../core/access/grant.ts';
+import { needsPermissions, withGroupsOf } from '../../../core/access/grant.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { findAttrs, readClients } from '../../../core/namespace/read.ts';
@@ -105,8 +105,10 @@ async function commandOf(
     await checkLevel(state, LEVEL.permissions, 'a change of rights that keeps the keys needs');
     const { seen, wanted } = change.value;
     if (seen === undefined || wanted === undefined) throw new FsError('EINVAL', 'incomplete');
-    const next = change.$case === 'set' ? await placed(state, seen, wanted) : followed(seen, wanted);
-    return { $case: 'changeRights', value: { seen, wanted: { ...next, added } } };
+    const isManual = change.$case === 'set';
+    const next = isManual ? await placed(state, seen, wanted) : withGroupsOf(seen, wanted);
+    if (next === undefined) throw new FsError('EINVAL', `${seen.name} follows no such account`);
+    return { $case: 'changeRights', value: { seen, wanted: { ...next, added }, isManual } };
   }
   await checkGrant(state, change.value);
   const { subtree, ...rights } = change.value;
@@ -133,14 +135,6 @@ async function placed(state: RowSource, seen: ClientRights, wanted: ClientRights
   if (subtree === undefined || subtree.ino === seen.subtree?.ino) return wanted;
   const ino = await directoryAt(state, subtree.path, 'be the path of a client');
   return { ...wanted, subtree: { ...subtree, ino } };
-}
-
-/** Takes from `wanted` only what a user database decides. Throws FsError EINVAL. */
-function followed(seen: ClientRights, { squash, groups, groupsSource }: ClientRights): ClientRights {
-  if (seen.account !== undefined && squash?.uid === seen.squash?.uid) {
-    return { ...seen, squash, groups, groupsSource };
-  }
-  throw new FsError('EINVAL', `${seen.name} follows no such account`);
 }
 
 /**

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { isSameGrant } from '../../../../src/core/access/grant.ts';
 import { CREDENTIALS_MAX, credentialsOf } from '../../../../src/core/namespace/credentials.ts';
 import { CLIENTS_KEY, LINKS_KEY } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL, rowsVersionOf } from '../../../../src/core/namespace/level.ts';
@@ -139,9 +140,9 @@ describe('links in the state machine', () => {
 
 describe('the rights of a client', () => {
   const PERSON = { ...ALICE, squash: { uid: 1, gid: 1 }, account: 'alice', groups: { all: [1, 2] } };
-  const changing = (seen: ClientRights, more: Partial<ClientRights>): Command['body'] => ({
+  const changing = (seen: ClientRights, more: Partial<ClientRights>, isManual = true): Command['body'] => ({
     $case: 'changeRights',
-    value: { seen, wanted: { ...seen, added: { sec: 9, nsec: 0 }, ...more } },
+    value: { seen, wanted: { ...seen, added: { sec: 9, nsec: 0 }, ...more }, isManual },
   });
 
   it('leave the row of release 0.4.0 as it is below level 7', () => {
@@ -162,6 +163,27 @@ describe('the rights of a client', () => {
     assert.deepEqual([clients()[0]!.groups?.all, clients()[0]!.added?.sec, links().length], [[1], 1, 1]);
     assert.equal(apply(changing(clients()[0]!, { subtree: { ino: 5, path: '/d' } })), 'ok');
     assert.deepEqual([admitted(), clients()[0]!.added?.sec, links()], [[1, 2], 9, []]);
+  });
+
+  it('change by a command while her groups follow her account', () => {
+    const { apply, set, clients } = site(LEVEL.permissions);
+    const followed = { squash: { uid: 1, gid: 3 }, groups: { all: [3] }, groupsSource: 's2' };
+    const nobody = { squash: undefined, groups: undefined, account: undefined };
+    const listed = { groups: { all: [7] }, account: undefined };
+    for (const [change, expected] of [
+      [{ home: '/staff/alice' }, { ...followed, home: '/staff/alice' }],
+      [{ readOnly: true }, { ...followed, readOnly: true }],
+      [listed, listed],
+      [nobody, nobody],
+    ] as const) {
+      set({ ...PERSON, ...followed });
+      const command = changing(PERSON, change as Partial<ClientRights>);
+      assert.deepEqual([apply(command), apply(command)], ['ok', 'ok']);
+      assert.ok(isSameGrant(clients()[0]!, { ...PERSON, ...expected } as ClientRights));
+    }
+    set({ ...PERSON, ...followed });
+    const late = changing(PERSON, { groups: { all: [1, 9] }, groupsSource: 's1' }, false);
+    assert.match(apply(late), /changed meanwhile/);
   });
 
   it('do not undo what has happened since the sender saw them', () => {
