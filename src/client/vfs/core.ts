@@ -105,7 +105,7 @@ export class VfsCore {
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory, intents);
     this.fileReadAhead = new FileReadAhead({ ...components, blocks: this.blocks });
     // The other half is for the blocks that the streams are reading, and have just read.
-    this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
+    this.windowShare = new WindowShare(this.blocks.prefetchBytesMax / 2);
     this.reads = new ReadNotes(this);
     this.meta.onReads?.((inos) => this.kernel.accessed(inos.filter((ino) => this.#isOnlyRead(ino))));
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));

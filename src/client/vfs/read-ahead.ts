@@ -79,7 +79,7 @@ export class ReadAhead {
     run.to = Math.max(run.to, offset + length);
     run.requests++;
     run.bytes += length;
-    const blocksMax = this.#windowBlocksMax(run);
+    const blocksMax = this.#windowBlocksMax(run, length);
     if (blocksMax === 0) return undefined;
     if (run.windowBlocks > 0 && run.fetchedTo - run.to > (run.windowBlocks * this.#blockSizeBytes) / 2) {
       return undefined;
@@ -118,15 +118,19 @@ export class ReadAhead {
     return run;
   }
 
-  /** An inner run has fetched a part of its present block. The whole block would bring it again. */
+  /**
+   * A run without a window has fetched a part of its present block, which the whole block would
+   * bring again. At the start of a file, that part is small.
+   */
   #windowStart({ from, to }: Run): number {
-    return from === 0 ? to : Math.ceil(to / this.#blockSizeBytes) * this.#blockSizeBytes;
+    const isAtStart = from === 0 && to < this.#blockSizeBytes;
+    return isAtStart ? to : Math.ceil(to / this.#blockSizeBytes) * this.#blockSizeBytes;
   }
 
-  #windowBlocksMax(run: Run): number {
+  #windowBlocksMax(run: Run, length: number): number {
     const wantedBytes = run.end === undefined ? this.#guessedBytes(run) : Number.POSITIVE_INFINITY;
     if (wantedBytes < this.#blockSizeBytes) return 0;
-    const windowBytes = Math.min(wantedBytes, this.#share.bytesFor(run));
+    const windowBytes = Math.min(wantedBytes, this.#share.bytesFor(run, length));
     return Math.min(this.#blocksMax, Math.floor(windowBytes / this.#blockSizeBytes));
   }
 

@@ -1,30 +1,30 @@
-import type { Clock } from '../../ports/clock.ts';
-
-/** A stream that has not read for this long needs no share. */
-const PAUSE_MS = 2_000;
+/**
+ * A stream needs no share once the others have read so many times the room. Its blocks have left
+ * the cache by then. A time would not do, because all streams pause on a slow link.
+ */
+const PAUSE_ROOMS = 2;
 
 /**
  * Divides the room for prefetched blocks among the sequential streams of a mount. Otherwise many
  * streams would displace each other's blocks from the cache before these are read.
  */
 export class WindowShare {
-  readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #roomBytes: number;
-  /** The time of each stream's last read, in that order. */
+  /** `#readBytes` at each stream's last read, in that order. */
   readonly #streams = new Map<object, number>();
+  #readBytes = 0;
 
-  constructor(clock: Pick<Clock, 'nowMs'>, roomBytes: number) {
-    this.#clock = clock;
+  constructor(roomBytes: number) {
     this.#roomBytes = roomBytes;
   }
 
-  /** The stream reads now. Returns the most bytes that may be fetched ahead of it. */
-  bytesFor(stream: object): number {
-    const nowMs = this.#clock.nowMs();
+  /** The stream reads `length` bytes now. Returns the most bytes that may be fetched ahead of it. */
+  bytesFor(stream: object, length: number): number {
+    this.#readBytes += length;
     this.#streams.delete(stream);
-    this.#streams.set(stream, nowMs);
-    for (const [other, readMs] of this.#streams) {
-      if (nowMs - readMs < PAUSE_MS) break;
+    this.#streams.set(stream, this.#readBytes);
+    for (const [other, readBytes] of this.#streams) {
+      if (this.#readBytes - readBytes <= PAUSE_ROOMS * this.#roomBytes) break;
       this.#streams.delete(other);
     }
     return this.#roomBytes / this.#streams.size;

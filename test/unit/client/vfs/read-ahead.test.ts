@@ -7,7 +7,7 @@ import { WindowShare } from '../../../../src/client/vfs/window-share.ts';
 
 const BLOCK = 100;
 const alone = (blockBytes: number, blocksMax: number): ReadAhead =>
-  new ReadAhead(blockBytes, blocksMax, new WindowShare({ nowMs: () => 0 }, 64 * blockBytes));
+  new ReadAhead(blockBytes, blocksMax, new WindowShare(64 * blockBytes));
 
 describe('ReadAhead', () => {
   it('ignores a single read of a header', () => {
@@ -82,8 +82,7 @@ describe('ReadAhead', () => {
 
   for (const others of ['close', 'pause']) {
     it(`shares the room of the cache with other streams, until they ${others}`, () => {
-      let nowMs = 0;
-      const share = new WindowShare({ nowMs: () => nowMs }, 16 * BLOCK);
+      const share = new WindowShare(16 * BLOCK);
       const streams = Array.from({ length: 8 }, () => new ReadAhead(BLOCK, 8, share));
       const widest = (readers: ReadAhead[], from: number): number => {
         const windows = Array.from({ length: 100 }, (_, i) => from + 20 * i).flatMap((at) =>
@@ -92,11 +91,23 @@ describe('ReadAhead', () => {
         return Math.max(...windows);
       };
       assert.equal(widest(streams, 0), 2 * BLOCK);
-      if (others === 'pause') nowMs += 10_000;
-      else for (const stream of streams.slice(1)) stream.close();
-      assert.equal(widest(streams.slice(0, 1), 2000), 8 * BLOCK);
+      if (others === 'close') for (const stream of streams.slice(1)) stream.close();
+      assert.equal(widest(streams.slice(0, 1), 2000), (others === 'close' ? 8 : 2) * BLOCK);
+      assert.equal(widest(streams.slice(0, 1), 4000), 8 * BLOCK);
     });
   }
+
+  it('does not fetch the present block again when the room for a window comes late', () => {
+    const share = new WindowShare(2 * BLOCK);
+    const streams = Array.from({ length: 3 }, () => new ReadAhead(BLOCK, 8, share));
+    for (const stream of streams) stream.observe(0, 1);
+    for (const stream of streams) stream.observe(1, 1);
+    for (const stream of streams) stream.observe(2, 8);
+    const late = streams.at(-1)!;
+    for (let at = 10; at < 140; at += 10) assert.equal(late.observe(at, 10), undefined);
+    for (const stream of streams.slice(0, -1)) stream.close();
+    assert.equal(late.observe(140, 10)?.from, 2 * BLOCK);
+  });
 
   it('treats reordered requests as sequential', () => {
     const readAhead = alone(BLOCK, 8);
