@@ -32,7 +32,7 @@ import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import { changeForms, forgetForms } from './tiers/forms.ts';
 import { removeTier, setTier, tickTiers } from './tiers/tiers.ts';
-import type { ApplyOutcome, Rows } from './types.ts';
+import type { ApplyOutcome, StoredRows } from './types.ts';
 import { countInodes, countReaped, countUsage } from './usage/count.ts';
 import { setQuota } from './usage/quotas.ts';
 import { rollUp } from './usage/roll-up.ts';
@@ -56,7 +56,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
  * arguments and on the rows that were read. A command that is not allowed gives a rejected outcome.
  * Throws RowNotLoaded; then nothing is written.
  */
-export function applyCommand(rows: Rows, index: number, command: Command): ApplyOutcome {
+export function applyCommand(rows: StoredRows, index: number, command: Command): ApplyOutcome {
   rows.begin();
   try {
     const outcome = dispatch(rows, index, command);
@@ -68,7 +68,7 @@ export function applyCommand(rows: Rows, index: number, command: Command): Apply
   }
 }
 
-function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
+function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutcome {
   const level = body === undefined ? LEVEL.base : COMMAND_LEVEL[body.$case];
   if (level > LEVEL.base && level > levelOf(rows.read(CLUSTER_KEY, CLUSTER))) {
     return refused(index, 'EINVAL', `the command needs cluster level ${level}`);

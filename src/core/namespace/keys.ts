@@ -123,7 +123,8 @@ function bytesKey(table: number, bytes: Uint8Array): Uint8Array {
   return key;
 }
 
-const RECENT_KEYS = 16;
+/** A commit passes over its inodes several times, and one of whole files has up to 250. */
+const RECENT_KEYS = 256;
 
 /**
  * Returns the same key again for a recent number. An operation needs the key of an inode many

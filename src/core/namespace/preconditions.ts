@@ -12,7 +12,6 @@ export function failedPreconditions(
   preconditions: readonly Precondition[],
 ): Precondition[] | undefined {
   const { rows } = ctx;
-  rows.require(preconditions.flatMap(preconditionKeys));
   const failed: Precondition[] = [];
   for (const { body } of preconditions) {
     switch (body?.$case) {

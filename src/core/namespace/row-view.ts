@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes, plainBytes } from '../../base/bytes.ts';
 import { type RowId, rowId } from './keys.ts';
+import { RowCache } from './row-cache.ts';
 import {
   bytesOf,
   costOf,
@@ -12,19 +13,13 @@ import {
   writeOf,
 } from './row-entry.ts';
 import { addHash, hashChange, NO_ROWS_HASH, type RowHashChange } from './row-hash.ts';
-import type { RowCodec, Rows, RowWrite } from './types.ts';
+import type { RowCodec, RowWrite, StoredRows } from './types.ts';
 import { RowNotLoaded } from './types.ts';
 
 /** Gives a row to a running command. It throws if it cannot, and the row stays not loaded. */
 export interface BlockingStore {
   getSync(key: Uint8Array): Uint8Array | undefined;
 }
-
-/**
- * Rows of one generation. The garbage collector visits each cached row again and again. With more
- * short rows, that costs more than to read them from the store.
- */
-export const GENERATION_ROWS_MAX = 4096;
 
 /** The value of an entry before a write. */
 interface Undo extends RowValue {
@@ -47,30 +42,27 @@ interface Undo extends RowValue {
  * Batch n must be in the store before rows are loaded for batch n + 2. Rows written by the last
  * taken batch are never evicted. Older ones may be evicted, and are then read from the store again.
  *
- * Eviction is by generations. A row is evicted if it is not used while other rows of half the size
- * limit are used, or GENERATION_ROWS_MAX other rows.
+ * Inserted rows are mostly never read, and the cache would need a new string for each. So they stay
+ * outside the cache while that has no row of their table. Any other use of the table moves them in.
+ * Invariant: if the cache may hold a table, it has all dirty and last taken rows of that table.
  */
-export class RowView implements Rows {
-  readonly #bytesMax: number;
+export class RowView implements StoredRows {
   readonly #store: BlockingStore | undefined;
-  #young = new Map<RowId, RowEntry>();
-  #old = new Map<RowId, RowEntry>();
-  #youngBytes = 0;
-  /** Rows with writes not yet taken, in the order of their first writes. All of them are young. */
+  readonly #cache: RowCache;
+  /** Rows with writes not yet taken, in the order of their first writes. */
   readonly #dirty: RowEntry[] = [];
   /**
    * The same rows by the first byte of their keys, so that a scan passes only those of its tables.
    */
   readonly #dirtyByTable: RowEntry[][] = Array.from({ length: 256 }, () => []);
-  /** The last row that was found. A command mostly reads a row, and then writes it. */
-  #lastId: RowId | undefined;
-  #last: RowEntry | undefined;
+  /** The writes of the last taken batch whose rows are outside the cache. */
+  #takenOutside: RowWrite[] = [];
   readonly #undo: Undo[] = [];
   readonly #savepoints: number[] = [];
 
   constructor(options: { readonly cacheBytesMax: number; readonly store?: BlockingStore | undefined }) {
     this.#store = options.store;
-    this.#bytesMax = options.cacheBytesMax;
+    this.#cache = new RowCache(options.cacheBytesMax);
   }
 
   /**
@@ -78,8 +70,8 @@ export class RowView implements Rows {
    * keeps its value.
    */
   load(key: Uint8Array, value: Uint8Array | undefined): void {
-    const id = rowId(key);
-    if (this.#find(id) === undefined) this.#add(id, key, value);
+    const id = this.#idOf(key);
+    if (this.#cache.find(id) === undefined) this.#add(id, key, value);
   }
 
   /** The subset of `keys` that must be loaded, without duplicates. */
@@ -87,8 +79,8 @@ export class RowView implements Rows {
     const out: Uint8Array[] = [];
     const seen = new Set<RowId>();
     for (const key of keys) {
-      const id = rowId(key);
-      if (this.#find(id) !== undefined || seen.has(id)) continue;
+      const id = this.#idOf(key);
+      if (this.#cache.find(id) !== undefined || seen.has(id)) continue;
       seen.add(id);
       out.push(key);
     }
@@ -122,6 +114,19 @@ export class RowView implements Rows {
     this.#change(key, undefined, value, codec as RowCodec<object>);
   }
 
+  insert<T extends object>(key: Uint8Array, codec: RowCodec<T>, value: T): void {
+    if (this.#cache.mayHold(key[0]!)) {
+      this.knownAbsent(key);
+      assert(this.get(key) === undefined, 'a row is inserted once');
+      this.write(key, codec, value);
+      return;
+    }
+    const entry = newEntry(undefined, NO_ROWS_HASH, 0);
+    this.#makeDirty(key, entry, undefined);
+    entry.decoded = value;
+    entry.codec = codec as RowCodec<object>;
+  }
+
   require(keys: readonly Uint8Array[]): void {
     for (const key of keys) {
       if (this.#findOrRead(key) === undefined) throw new RowNotLoaded(this.missing(keys));
@@ -149,14 +154,13 @@ export class RowView implements Rows {
 
   /** See RowSource. It does not count as a use of the row. */
   decoded<T extends object>(key: Uint8Array, codec: RowCodec<T>): T | undefined {
-    const id = rowId(key);
-    const entry = this.#young.get(id) ?? this.#old.get(id);
+    const entry = this.#cache.peek(rowId(key));
     return entry?.codec === codec ? (entry.decoded as T | undefined) : undefined;
   }
 
   /** The write of `key` that is not taken yet, if there is one. */
   unwritten(key: Uint8Array): RowWrite | undefined {
-    const entry = this.#dirty.length === 0 ? undefined : this.#young.get(rowId(key));
+    const entry = this.#dirty.length === 0 ? undefined : this.#cache.peek(this.#idOf(key));
     return entry?.dirtyKey === undefined ? undefined : writeOf(entry);
   }
 
@@ -190,7 +194,7 @@ export class RowView implements Rows {
 
   /** Sets the stored value of a key that `unread` returned. */
   loadStored(key: Uint8Array, value: Uint8Array | undefined): void {
-    const entry = this.#young.get(rowId(key));
+    const entry = this.#cache.peek(this.#idOf(key));
     assert(entry !== undefined && entry.stored === undefined, 'only of rows that were not read');
     entry.stored = hashOfRow(key, value);
   }
@@ -220,6 +224,7 @@ export class RowView implements Rows {
   takeWrites(): RowWrite[] {
     assert(this.#savepoints.length === 0, 'writes are taken between commands');
     const writes: RowWrite[] = [];
+    this.#takenOutside = [];
     for (const entry of this.#dirty) {
       const value = bytesOf(entry);
       const key = entry.dirtyKey!;
@@ -227,26 +232,26 @@ export class RowView implements Rows {
       if (value !== undefined) writes.push({ type: 'put', key, value });
       // A row that has come and gone since the last write needs no tombstone.
       else if (entry.stored !== NO_ROWS_HASH) writes.push({ type: 'del', key });
+      if (!this.#cache.mayHold(key[0]!)) {
+        this.#takenOutside.push(writes.at(-1)!);
+        continue;
+      }
       entry.stored = hashOf(entry);
       entry.dirtyKey = undefined;
       if (entry.decoded !== undefined) entry.bytes = undefined;
       // The size is known only after the row is encoded.
-      this.#youngBytes -= entry.cost;
-      entry.cost = costOf(key, value);
-      this.#youngBytes += entry.cost;
+      this.#cache.setCost(entry, costOf(key, value));
     }
     this.#dirty.length = 0;
-    if (this.#youngBytes > this.#bytesMax / 2 || this.#young.size > GENERATION_ROWS_MAX) this.#rotate();
+    this.#cache.evict();
     return writes;
   }
 
   /** Drops all rows, because a snapshot has replaced the store. */
   clear(): void {
     assert(this.#savepoints.length === 0 && this.#dirty.length === 0, 'nothing is lost by clear');
-    this.#young.clear();
-    this.#old.clear();
-    this.#lastId = undefined;
-    this.#youngBytes = 0;
+    this.#cache.clear();
+    this.#takenOutside = [];
   }
 
   /** Number of rows with writes that are not taken yet. */
@@ -254,16 +259,29 @@ export class RowView implements Rows {
     return this.#dirty.length;
   }
 
-  /** Number of known rows, absent ones included. */
+  /** Number of cached rows, absent ones included. */
   get size(): number {
-    return this.#young.size + this.#old.size;
+    return this.#cache.size;
   }
 
-  #rotate(): void {
-    this.#old = this.#young;
-    this.#young = new Map();
-    this.#lastId = undefined;
-    this.#youngBytes = 0;
+  /** The identifier under which the cache has the row, if the view knows it. */
+  #idOf(key: Uint8Array): RowId {
+    const table = key[0]!;
+    const wasHeld = this.#cache.mayHold(table);
+    this.#cache.use(table);
+    if (!wasHeld) this.#moveIntoCache(table);
+    return rowId(key);
+  }
+
+  #moveIntoCache(table: number): void {
+    for (const entry of this.#dirtyByTable[table]!) {
+      const id = rowId(entry.dirtyKey!);
+      assert(this.#cache.peek(id) === undefined, 'a row is inserted once');
+      this.#cache.add(id, entry);
+    }
+    for (const write of this.#takenOutside) {
+      if (write.key[0] === table && write.type === 'put') this.load(write.key, write.value);
+    }
   }
 
   #entry(key: Uint8Array): RowEntry {
@@ -273,8 +291,8 @@ export class RowView implements Rows {
   }
 
   #findOrRead(key: Uint8Array): RowEntry | undefined {
-    const id = rowId(key);
-    const known = this.#find(id);
+    const id = this.#idOf(key);
+    const known = this.#cache.find(id);
     if (known !== undefined || this.#store === undefined) return known;
     try {
       return this.#add(id, key, this.#store.getSync(key));
@@ -284,33 +302,11 @@ export class RowView implements Rows {
     }
   }
 
-  #find(id: RowId): RowEntry | undefined {
-    if (id === this.#lastId) return this.#last;
-    const young = this.#young.get(id);
-    if (young !== undefined) return this.#remember(id, young);
-    const old = this.#old.get(id);
-    if (old === undefined) return undefined;
-    this.#old.delete(id);
-    return this.#setYoung(id, old);
-  }
-
   #add(id: RowId, key: Uint8Array, value: Uint8Array | undefined): RowEntry {
-    return this.#setYoung(
+    return this.#cache.add(
       id,
       newEntry(value && plainBytes(value), hashOfRow(key, value), costOf(key, value)),
     );
-  }
-
-  #setYoung(id: RowId, entry: RowEntry): RowEntry {
-    this.#youngBytes += entry.cost;
-    this.#young.set(id, entry);
-    return this.#remember(id, entry);
-  }
-
-  #remember(id: RowId, entry: RowEntry): RowEntry {
-    this.#lastId = id;
-    this.#last = entry;
-    return entry;
   }
 
   #change(
@@ -319,12 +315,20 @@ export class RowView implements Rows {
     decoded: RowValue['decoded'],
     codec: RowValue['codec'],
   ): void {
-    const id = rowId(key);
-    const known = this.#find(id);
-    const entry = known ?? this.#setYoung(id, newEntry(undefined, undefined, 0));
+    const id = this.#idOf(key);
+    const known = this.#cache.find(id);
+    const entry = known ?? this.#cache.add(id, newEntry(undefined, undefined, 0));
+    this.#makeDirty(key, entry, known === undefined ? id : undefined);
+    entry.bytes = bytes;
+    entry.decoded = decoded;
+    entry.codec = codec;
+    entry.hash = undefined;
+  }
+
+  /** Must precede a change of the entry's value. */
+  #makeDirty(key: Uint8Array, entry: RowEntry, madeId: RowId | undefined): void {
     const wasDirty = entry.dirtyKey !== undefined;
     if (this.#savepoints.length > 0) {
-      const madeId = known === undefined ? id : undefined;
       this.#undo.push({
         entry,
         wasDirty,
@@ -339,10 +343,6 @@ export class RowView implements Rows {
       this.#dirty.push(entry);
       this.#dirtyByTable[key[0]!]!.push(entry);
     }
-    entry.bytes = bytes;
-    entry.decoded = decoded;
-    entry.codec = codec;
-    entry.hash = undefined;
   }
 
   #restore({ entry, wasDirty, madeId, bytes, decoded, codec }: Undo): void {
@@ -354,8 +354,6 @@ export class RowView implements Rows {
     assert(this.#dirty.pop() === entry, 'writes are undone in reverse order');
     this.#dirtyByTable[entry.dirtyKey![0]!]!.pop();
     entry.dirtyKey = undefined;
-    if (madeId === undefined) return;
-    this.#young.delete(madeId);
-    this.#lastId = undefined;
+    if (madeId !== undefined) this.#cache.delete(madeId);
   }
 }

@@ -75,6 +75,12 @@ export interface Rows {
   rollback(): void;
 }
 
+/** The rows of a replica. */
+export interface StoredRows extends Rows {
+  /** `write` of a row that does not exist. It is cheaper if rows of its table are seldom read. */
+  insert<T extends object>(key: Uint8Array, codec: RowCodec<T>, value: T): void;
+}
+
 export interface BlockHolds {
   /**
    * The file gives up a reference to a block, which has had references since `born`. Returns true

@@ -36,9 +36,9 @@ function keeper(): Rows & Required<Rows>['past'] {
 
 /** Copies of one table get lost on their way to the rows. */
 const dropCopies = (table: number) => (t: TestContext) => {
-  const { write } = RowView.prototype;
-  t.mock.method(RowView.prototype, 'write', function (this: RowView, ...all: Parameters<typeof write>) {
-    if (all[0][0] !== table) write.apply(this, all);
+  const { insert } = RowView.prototype;
+  t.mock.method(RowView.prototype, 'insert', function (this: RowView, ...all: Parameters<typeof insert>) {
+    if (all[0][0] !== table) insert.apply(this, all);
   });
 };
 

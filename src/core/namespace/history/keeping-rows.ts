@@ -4,14 +4,14 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey, numberOfKey, TABLE } from '../keys.ts';
 import { ATTR, GUARD, HOLD, type Stamped } from '../rows.ts';
 import { withStamp } from '../stamp.ts';
-import type { BlockHolds, RowCodec, Rows } from '../types.ts';
+import type { BlockHolds, RowCodec, Rows, StoredRows } from '../types.ts';
 import { changesRights, isAccessList } from './guard.ts';
 import { copyKey, guardKey, hasPast, holdKey } from './keys.ts';
 import { bornOf, codecOf, isStamped } from './lifetime.ts';
 import { addToHistory, historyOf } from './totals.ts';
 
 /** The rows for a command that changes the tree. Without a moment they are `rows` themselves. */
-export function keepingPast(rows: Rows, index: number): Rows {
+export function keepingPast(rows: StoredRows, index: number): Rows {
   const { lastMoment } = historyOf(rows);
   return lastMoment === 0 ? rows : new KeepingRows(rows, index, lastMoment);
 }
@@ -26,11 +26,11 @@ export function keepingPast(rows: Rows, index: number): Rows {
  */
 class KeepingRows implements Rows, BlockHolds {
   readonly past: BlockHolds = this;
-  readonly #rows: Rows;
+  readonly #rows: StoredRows;
   readonly #index: number;
   readonly #lastMoment: number;
 
-  constructor(rows: Rows, index: number, lastMoment: number) {
+  constructor(rows: StoredRows, index: number, lastMoment: number) {
     assert(lastMoment < index, 'a moment is the index of an earlier command');
     this.#rows = rows;
     this.#index = index;
@@ -105,10 +105,9 @@ class KeepingRows implements Rows, BlockHolds {
   }
 
   #copy<T extends object>(liveKey: Uint8Array, codec: RowCodec<T>, row: T): void {
-    const key = copyKey(liveKey, this.#index);
     // Only this command writes keys with its index, so the store has no such row.
-    this.#rows.knownAbsent(key);
-    assert(this.#note(key, codec, row), 'a command copies a row once');
+    this.#rows.insert(copyKey(liveKey, this.#index), codec, row);
+    addToHistory(this.#rows, { pastRows: 1 });
   }
 
   #guard(attr: Attr): void {

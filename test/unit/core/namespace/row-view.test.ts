@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { seededRandom } from '../../../../src/base/random.ts';
 import { inodeKey } from '../../../../src/core/namespace/keys.ts';
-import { GENERATION_ROWS_MAX, RowView } from '../../../../src/core/namespace/row-view.ts';
+import { GENERATION_ROWS_MAX } from '../../../../src/core/namespace/row-cache.ts';
+import { RowView } from '../../../../src/core/namespace/row-view.ts';
 import { CHUNK, NONCE } from '../../../../src/core/namespace/rows.ts';
-import { RowNotLoaded } from '../../../../src/core/namespace/types.ts';
+import { RowNotLoaded, type RowWrite } from '../../../../src/core/namespace/types.ts';
+import { MemoryKvStore } from '../../../support/namespace/memory-kv-store.ts';
 
 const key = (n: number): Uint8Array => Uint8Array.of(n);
 const value = (n: number): Uint8Array => Uint8Array.of(n, n);
@@ -167,4 +170,53 @@ test('clear drops all rows, but refuses to drop pending writes', () => {
   view.takeWrites();
   view.clear();
   assert.equal(view.size, 0);
+});
+
+const row = (session: number): { session: number } => ({ session });
+
+test('an inserted row enters the cache only when its table is used', () => {
+  const view = new RowView(plenty);
+  const [first, second] = [Uint8Array.of(9, 1), Uint8Array.of(9, 2)];
+  view.insert(first, NONCE, row(1));
+  assert.deepEqual(view.takeWrites(), [{ type: 'put', key: first, value: NONCE.encode(row(1)) }]);
+  view.insert(second, NONCE, row(2));
+  assert.equal(view.size, 0);
+  assert.equal(view.unwrittenIn(key(9), key(10)).length, 1);
+  assert.deepEqual(view.missing([first, second]), []);
+  assert.deepEqual([view.read(first, NONCE), view.read(second, NONCE)], [row(1), row(2)]);
+  assert.throws(() => view.insert(second, NONCE, row(3)), /inserted once/);
+});
+
+test('a view shows the last write of each row, however rows are inserted, read and evicted', () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const random = seededRandom(seed);
+    const store = new MemoryKvStore();
+    const view = new RowView({ cacheBytesMax: 0, store });
+    let expected = new Map<number, number>();
+    /** As in a replica, the store lacks the last taken batch. */
+    let taken: RowWrite[] = [];
+    for (let step = 1; step <= 500; step++) {
+      const before = new Map(expected);
+      const n = random.below(8);
+      const rowKey = Uint8Array.of(9, n);
+      view.begin();
+      if (!expected.has(n) && random.below(4) > 0) {
+        view.insert(rowKey, NONCE, row(step));
+        expected.set(n, step);
+      }
+      if (random.below(5) === 0) {
+        assert.equal(view.read(rowKey, NONCE)?.session, expected.get(n), `seed ${seed}, step ${step}`);
+        if (expected.delete(n)) view.del(rowKey);
+      }
+      if (random.below(6) === 0) {
+        view.rollback();
+        expected = before;
+      } else view.commit();
+      if (random.below(3) === 0) continue;
+      // A row of another table makes the cache evict.
+      view.put(key(1), value(1));
+      store.writeSync(taken);
+      taken = view.takeWrites();
+    }
+  }
 });
