@@ -28,7 +28,7 @@ import { TreeRestorer, type TreeRestorerComponents } from './tree-restorer.ts';
 const [BUILDING, READY, PARTIAL] = [fromBinary('building'), fromBinary('ready'), fromBinary('partial')];
 
 export type RestoreComponents = Omit<TreeRestorerComponents, 'queue' | 'blocks'> &
-  Pick<BlockRestorerComponents, 'put'> & { readonly owner: Owner };
+  Pick<BlockRestorerComponents, 'put' | 'sealing'> & { readonly owner: Owner };
 
 /**
  * Restores an entry of a backup. With `onDamage`, it goes on past damage in a directory. Blocks are
@@ -78,7 +78,7 @@ class Restore {
     this.#to = to;
     this.#queue = new OpQueue((ops) => blocks.commit(ops), {
       worksAhead: true,
-      onNext: (ops) => blocks.prepareCommit(ops),
+      prepare: (drafts) => blocks.prepareCommit(drafts),
     });
     this.#restorer = new TreeRestorer({
       ...components,
@@ -192,7 +192,7 @@ class Restore {
       );
     }
     const own = { name: this.#stagingName, uid, gid };
-    const made = await new Staging(present, parent, own, signal, this.#queue).directory();
+    const made = await new Staging({ present }, parent, own, this.#queue).directory();
     await this.#queue.flush();
     return made.ino as Ino;
   }

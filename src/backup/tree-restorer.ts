@@ -151,7 +151,7 @@ export class TreeRestorer {
     const { queue, blocks, signal, onProgress } = this.#c;
     signal?.throwIfAborted();
     if (blocks.uncommittedBytes >= UNCOMMITTED_BYTES_MAX) await queue.flush();
-    await blocks.prepare(extents, path);
+    await blocks.prepare(extents, path, copy.attr.size);
     await this.builder.write(copy, extents);
     onProgress({ ...this.sums, bytes: this.sums.bytes + copy.end });
   }

@@ -14,6 +14,7 @@ export function historyComponents(client: TreeClient, owner: Owner): HistoryComp
     snapshots: meta.snapshots,
     versions: meta.versions,
     blocks,
+    packer: meta.packerFor(blocks),
     random: systemRandom,
     owner,
     squash: rights?.squash,

@@ -319,8 +319,12 @@ export class MetaClient extends MetaReads implements MetaService {
 
   packInto(blocks: BlockService): void {
     const log = this.#state.writeBehind?.log;
+    if (log !== undefined) log.packer = this.packerFor(blocks);
+  }
+
+  packerFor(blocks: BlockService): Packer {
     const cluster = { seenIndex: () => this.seenIndex(), sparesMetadata: () => this.sparesMetadata };
-    if (log !== undefined) log.packer = new Packer({ ...this.#c, ...cluster, blocks });
+    return new Packer({ ...this.#c, ...cluster, blocks });
   }
 
   /** Bytes of a block have moved. That is progress for all calls behind a batch that waits. */

@@ -23,11 +23,16 @@ export interface NewInode {
 
 type Build = () => Op;
 
+export type Commit = (ops: readonly Op[]) => ReturnType<MetaService['commit']>;
+
 export interface OpQueueOptions {
   /** The caller fills the next commit while one is under way. */
   readonly worksAhead?: boolean;
-  /** Hears of the next commit while the last one may be under way. Its inodes are not final. */
-  readonly onNext?: (ops: readonly Op[]) => void;
+  /**
+   * Gets the next commit while the last one may be under way, so its inodes are not final. Returns
+   * the function that sends it. The final operations have the same lists of extents as `drafts`.
+   */
+  readonly prepare?: ((drafts: readonly Op[]) => Commit) | undefined;
 }
 
 /**
@@ -35,7 +40,7 @@ export interface OpQueueOptions {
  * All calls throw what `MetaService.commit` throws. After a failure, no further commit is sent.
  */
 export class OpQueue {
-  readonly #commit: MetaService['commit'];
+  readonly #commit: Commit;
   readonly #options: OpQueueOptions;
   #builds: Build[] = [];
   /** The operations of `#builds` as they were added. */
@@ -45,7 +50,7 @@ export class OpQueue {
   #used = EMPTY_COMMIT;
   #underway: Promise<void> = Promise.resolve();
 
-  constructor(commit: MetaService['commit'], options: OpQueueOptions = {}) {
+  constructor(commit: Commit, options: OpQueueOptions = {}) {
     this.#commit = commit;
     this.#options = options;
   }
@@ -94,7 +99,8 @@ export class OpQueue {
   }
 
   async #send(): Promise<void> {
-    if (this.#drafts.length > 0) this.#options.onNext?.(this.#drafts.splice(0));
+    const drafts = this.#drafts.splice(0);
+    const commit = (drafts.length > 0 && this.#options.prepare?.(drafts)) || this.#commit;
     await this.#underway;
     if (this.#builds.length === 0) return;
     const [ops, made] = [this.#builds.map((build) => build()), this.#made];
@@ -102,7 +108,7 @@ export class OpQueue {
     this.#made = [];
     this.#used = EMPTY_COMMIT;
     const sequels = this.#sequels.splice(0);
-    this.#underway = this.#commit(ops).then(async ({ results, touched }) => {
+    this.#underway = commit(ops).then(async ({ results, touched }) => {
       for (const each of made) each.ino = results[RELATIVE_INO_MAX - each.ino]!.ino;
       if (sequels.length === 0) return;
       const attrs = new Map(touched.map(({ attr }) => [attr?.ino, attr]));

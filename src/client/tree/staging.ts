@@ -5,10 +5,12 @@ import { S_IFDIR } from '../../base/posix.ts';
 import { ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
+import type { Packer } from '../meta/write-behind/log/packer.ts';
 import * as op from '../vfs/op.ts';
 import { move, PRIVATE_DIRECTORY } from './builder.ts';
 import { entriesOf } from './entries.ts';
-import { type NewInode, OpQueue } from './op-queue.ts';
+import { type Commit, type NewInode, OpQueue } from './op-queue.ts';
+import { PastPacks } from './packing.ts';
 
 /** The name and the owner of a staging directory. */
 export interface StagingName {
@@ -17,6 +19,13 @@ export interface StagingName {
   readonly gid: number;
   /** As in `Caller`. */
   readonly login?: string | undefined;
+}
+
+export interface StagingComponents {
+  readonly present: MetaService;
+  readonly signal?: AbortSignal | undefined;
+  /** Without it, inline content stays inline. */
+  readonly packer?: Pick<Packer, 'store'> | undefined;
 }
 
 export const makePrivateDirectory = (parent: number, name: Uint8Array, { uid, gid }: Owner): Op =>
@@ -39,32 +48,32 @@ export class Staging {
   readonly #own: StagingName;
   #made: NewInode | undefined;
 
-  /** Without `queue`, it commits only blocks that the cluster has. */
+  /** Without `queue`, it copies the past. It must then be made before any extent is read. */
   constructor(
-    present: MetaService,
+    { present, signal, packer }: StagingComponents,
     parent: Attr,
     own: StagingName,
-    signal: AbortSignal | undefined,
     queue?: OpQueue,
   ) {
     this.#present = present;
     this.#parent = parent;
     this.#own = own;
     // A commit is not interrupted, because its outcome would be unknown.
-    const commit: MetaService['commit'] = async (ops) => {
+    const send = async (ops: readonly Op[], uploadedAt?: number): ReturnType<Commit> => {
       signal?.throwIfAborted();
-      return await this.commit(ops).catch((error: unknown) => {
-        throw error instanceof BlocksMissing
-          ? new FsError('ESTALE', 'that past was deleted meanwhile')
-          : error;
+      return await this.commit(ops, uploadedAt).catch((error: unknown) => {
+        const isGone = error instanceof BlocksMissing && uploadedAt === undefined;
+        throw isGone ? new FsError('ESTALE', 'that past was deleted meanwhile') : error;
       });
     };
-    this.queue = queue ?? new OpQueue(commit, { worksAhead: true });
+    const packs = packer && new PastPacks(packer, send, present.seenIndex());
+    this.queue = queue ?? new OpQueue(send, { worksAhead: true, prepare: packs?.prepare });
   }
 
   /** Commits at once, as the owner of the directory. */
-  commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
-    return this.#present.commit(ops, { uid: this.#own.uid, login: this.#own.login });
+  commit(ops: readonly Op[], uploadedAt?: number): ReturnType<Commit> {
+    const { uid, login } = this.#own;
+    return this.#present.commit(ops, { uid, login, ...(uploadedAt !== undefined && { uploadedAt }) });
   }
 
   /** Makes the directory at the first call. It hands down neither a group nor an access list. */

@@ -14,7 +14,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { ContentCipher } from '../../../src/content/content-cipher.ts';
 import type { Extent } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { BlockRange } from '../../../src/ports/block-service.ts';
+import type { BlockRange, Sealing } from '../../../src/ports/block-service.ts';
 import type { HashedBlock } from '../../../src/ports/block-store.ts';
 import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../src/ports/object-store.ts';
@@ -34,6 +34,8 @@ export class BackupSite {
   writesLeft = Number.POSITIVE_INFINITY;
   /** The blocks that restores have put. */
   readonly restored = new Map<BlockId, HashedBlock>();
+  /** Without it, a restore treats an encrypted cluster as one of level 6. */
+  sealing: Sealing | undefined;
   readonly #key: ContentKey | undefined;
   readonly #marker: Marker;
   readonly #cipher: ContentCipher | undefined;
@@ -178,7 +180,7 @@ export class BackupSite {
       put.add(block.id);
       this.restored.set(block.id, block);
     };
-    const components = { ...rest, repository, present, put: store };
+    const components = { ...rest, repository, present, put: store, sealing: this.sealing };
     return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 

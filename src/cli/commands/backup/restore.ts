@@ -47,6 +47,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     repository,
     present: client.meta,
     put: (block) => client.blocks.putStored(block),
+    sealing: client.blocks.sealing,
     squash: client.rights?.squash,
     person: client.rights && identityOfClient(client.rights),
     trims: backup.trimmed !== true && (hasForeignBytes(backup) || entry.attr.ino !== backup.root),

@@ -10,7 +10,8 @@ import type { VersionService } from '../../../ports/versions.ts';
 import type { Version } from '../../tree/differences.ts';
 import type { RestoreComponents } from '../../tree/restore/restore.ts';
 
-export interface HistoryComponents extends Pick<RestoreComponents, 'ownRights' | 'person' | 'ownCopier'> {
+export interface HistoryComponents
+  extends Pick<RestoreComponents, 'ownRights' | 'person' | 'ownCopier' | 'packer'> {
   readonly present: MetaService;
   readonly snapshots: SnapshotService;
   readonly versions: VersionService;

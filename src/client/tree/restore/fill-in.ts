@@ -42,7 +42,7 @@ export async function fillIn(
   now: Attr,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { present, signal, path = EMPTY_BYTES } = components;
+  const { present, path = EMPTY_BYTES } = components;
   const top = { old, now, path };
   if (!(await mayList(components, top))) {
     throw new FsError('EACCES', 'you may not list it, now or at that time');
@@ -66,7 +66,7 @@ export async function fillIn(
     return outcome(own.sums);
   }
   await components.beforePlacing?.({ top: now.ino });
-  const staging = new Staging(present, home, stagingName, signal);
+  const staging = new Staging(components, home, stagingName);
   const copier = new QueuedCopy(components, survey, staging.queue);
   await staging.during(() => commitCopies(components, survey, top, staging, copier));
   await present.durable();

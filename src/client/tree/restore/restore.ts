@@ -8,7 +8,7 @@ import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import { move } from '../builder.ts';
 import { entriesOf, type TreeEntry } from '../entries.ts';
-import { makePrivateDirectory, Staging, type StagingName } from '../staging.ts';
+import { makePrivateDirectory, Staging, type StagingComponents, type StagingName } from '../staging.ts';
 import { mayCopy, mayFill } from './own-rights.ts';
 import { type Ancestor, type CopyComponents, QueuedCopy, type RestoreSums } from './past-copy.ts';
 import { Refill } from './refill.ts';
@@ -29,7 +29,7 @@ export interface OwnCopier {
   setTimes(directory: number, old: Attr): void;
 }
 
-export interface RestoreComponents extends CopyComponents {
+export interface RestoreComponents extends CopyComponents, StagingComponents {
   readonly ownCopier?: ((c: CopyComponents, survey: Survey, staging: StagingName) => OwnCopier) | undefined;
   readonly beforePlacing?: BeforePlacing | undefined;
   /** Ends after the survey. */
@@ -85,7 +85,7 @@ export async function restore(
     await (file === undefined ? own.place([source], target) : own.writeOver(attr, file));
     return { ...own.sums, skipped: survey.gaps };
   }
-  const staging = new Staging(present, await present.getattr(outside ?? parent, signal), stagingName, signal);
+  const staging = new Staging(components, await present.getattr(outside ?? parent, signal), stagingName);
   const copier = new QueuedCopy(components, survey, staging.queue);
   await staging.during(async () => {
     await copier.copy(source, await staging.directory(), ancestors);

@@ -48,13 +48,21 @@ export class Packer {
   /** The batches to send in place of these. Undefined if no pack pays. Never rejects. */
   pack(batches: readonly BatchBody[]): Promise<BatchBody[]> | undefined {
     const changes = batches.flatMap((batch) => batch.changes);
-    const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
+    return this.store(changes.flatMap(({ ops }) => ops.flatMap(packableExtents)))?.then((pack) => {
+      const packed = pack === undefined ? changes : referringTo(changes, pack);
+      return batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) }));
+    });
+  }
+
+  /**
+   * Stores the bytes of inline extents as one pack. Undefined if no pack pays. Resolves with
+   * undefined if the ring has not taken it in time.
+   */
+  store(extents: readonly Extent[]): Promise<Pack | undefined> | undefined {
     assert(!this.#c.blocks.sealing || extents.every(({ sealed }) => sealed), 'a pack has no plain content');
     const bytes = totalLength(extents.map(({ inline }) => inline));
     if (bytes <= (this.#c.sparesMetadata() ? 0 : INLINE_BYTES_MAX) || !this.ready) return undefined;
-    return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
-      batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
-    );
+    return this.#put(this.#join(extents, bytes));
   }
 
   #join(extents: readonly Extent[], bytes: number): Uint8Array {
@@ -68,7 +76,7 @@ export class Packer {
     return data;
   }
 
-  async #pack(changes: Change[], data: Uint8Array): Promise<Change[]> {
+  async #put(data: Uint8Array): Promise<Pack | undefined> {
     const { blocks, timers, logger, seenIndex } = this.#c;
     const bytes = data.length;
     const late = new AbortController();
@@ -82,12 +90,12 @@ export class Packer {
       const pack = await raceAbort(stored.finally(release), late.signal);
       const next = timers.nowMs() - startMs <= PACK_PROMPT_MS ? Math.max(this.#bytesMax, 3 * bytes) : 0;
       this.#bytesMax = Math.min(PACK_BYTES_MAX, Math.max(BATCH_BYTES_MAX, next));
-      return referringTo(changes, pack);
+      return pack;
     } catch (error) {
       this.#bytesMax = BATCH_BYTES_MAX;
       this.#pausedUntilMs = timers.nowMs() + PACK_PAUSE_MS;
       logger.warn({ err: error, bytes }, 'a pack was not stored; its files go to the metadata servers');
-      return changes;
+      return undefined;
     } finally {
       timer.cancel();
     }
