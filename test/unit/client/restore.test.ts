@@ -360,22 +360,49 @@ describe('an undelete of a directory', () => {
     }));
 
   for (const waitMs of [0, 2_000]) {
-    it(`says whether all is back of a directory that was removed ${waitMs} ms after its move`, () =>
+    it(`has all of a directory that went ${waitMs} ms after its move`, () =>
       HistorySite.run(async (site) => {
         await site.make(...TREE);
-        const at = await site.later();
-        const whole = await pathsOf(site, '/p');
+        await site.later();
+        const whole = await site.tree('/p');
         await site.move('/p', '/q');
         if (waitMs > 0) await site.later(waitMs);
         await site.remove('/q', 400);
         await site.later();
-        const { partial } = await site.history.undelete('/q');
-        const isWhole = (await pathsOf(site, '/q')).length === whole.length;
-        assert.deepEqual([isWhole, partial], waitMs > 0 ? [true, undefined] : [false, true]);
-        await site.history.restore('/p', { at });
-        assert.deepEqual(await pathsOf(site, '/p'), whole);
+        const planned = await site.history.undelete('/q', { dryRun: true });
+        const { partial, files, directories } = await site.history.undelete('/q');
+        assert.deepEqual(await site.tree('/q'), whole);
+        assert.deepEqual([partial, files, directories], [undefined, planned.files, planned.directories]);
       }));
   }
+
+  for (const change of ['remove', 'make'] as const) {
+    it(`says that it may lack files after a ${change}, a move and a removal within one second`, () =>
+      HistorySite.run(async (site) => {
+        await site.make(...TREE);
+        await site.later();
+        await (change === 'remove' ? site.remove('/p/d/a') : site.make('/p/d/zz'));
+        await site.move('/p', '/q');
+        await site.remove('/q', 400);
+        await site.later();
+        assert.equal((await site.history.undelete('/q')).partial, true);
+        assert.equal((await site.attr('/q/d/a')) === undefined, change === 'remove');
+      }));
+  }
+
+  it('shows a key for a directory nothing of the path from which a tree was moved into it', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/own/');
+      const history = site.historyOf(await site.clientWith('tenant', '/own'));
+      await site.later();
+      await site.make(...TREE);
+      await site.later();
+      await site.move('/p', '/own/q');
+      await site.remove('/own/q', 400);
+      await site.later();
+      assert.equal((await history.undelete('/q')).partial, true);
+      assert.equal(await site.attr('/own/q/d/z'), undefined);
+    }));
 
   for (const [when, isBefore, waitMs] of [
     ['just before its move', true, 0],

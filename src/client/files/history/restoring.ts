@@ -38,6 +38,7 @@ import {
   textOfNames,
   type When,
 } from './past.ts';
+import { joined, stepsOf } from './undo-steps.ts';
 import { versionsOf } from './versions.ts';
 
 export interface CopyingOptions extends CallOptions {
@@ -77,8 +78,8 @@ export interface Restored extends RestoreOutcome {
   /** Of an undelete, if a previous directory with the path was removed. This `at` has its files. */
   readonly former?: string;
   /**
-   * Of an undelete, if the removal began just after the directory had got its path. The files that
-   * went first are not back. History may have them under the previous path.
+   * Of an undelete, if the directory changed just before it got its path, and the removal began just
+   * after. Files that went first may not be back. History may have them under the previous path.
    */
   readonly partial?: true;
   /** Of an undelete or a dry run: the first 1,000 sources. A directory ends with a slash. */
@@ -139,12 +140,12 @@ export class Restoring {
     if (removal === undefined) {
       return this.#withPlan(await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now));
     }
-    const { earlier, former, partial } = removal;
+    const { earlier, former, partial, origin } = removal;
     return {
       ...this.#withPlan(await this.#undo(names, removal, now)),
       ...(earlier !== undefined && { earlier: momentName(earlier) }),
       ...(former !== undefined && { former: momentName(former) }),
-      ...(partial === true && { partial }),
+      ...(partial === true && origin?.whole !== true && { partial }),
     };
   }
 
@@ -153,25 +154,34 @@ export class Restoring {
     return { ...done, ...(this.#options.dryRun === true && sums), paths, omitted };
   }
 
+  /** Each step fills in what the steps before it have not brought back. */
   async #undo(names: Names, removal: Removal, now: Attr | undefined): Promise<Restored> {
-    const when = momentName(removal.moment);
-    if (removal.next === undefined) return await this.#bringBack(names, when, now, removal.end);
-    if (this.#options.dryRun === true) this.#plan.expectRepeats();
-    // The next moment has what was written in the second in which the removal began.
-    const newer = await this.#bringBack(names, momentName(removal.next), now, removal.end);
-    const filled = await attrIn(presentOf(this.#c), names, this.#signal);
-    const rest = await this.#bringBack(names, when, filled, removal.end);
-    const sum = (field: keyof RestoreSums): number => newer[field] + rest[field];
-    const paths = [...new Set([...newer.skipped.paths, ...rest.skipped.paths])];
-    const count = Math.max(paths.length, newer.skipped.count, rest.skipped.count);
-    const skipped = { ...newer.skipped, ...rest.skipped, paths, count };
-    return { ...rest, files: sum('files'), directories: sum('directories'), bytes: sum('bytes'), skipped };
+    const { end } = removal;
+    const [first, ...later] = stepsOf(removal);
+    if (later.length > 0 && this.#options.dryRun === true) this.#plan.expectRepeats();
+    let done = await this.#bringBack(names, momentName(first!.moment), now, end, first!.ino);
+    for (const step of later) {
+      const filled = await attrIn(presentOf(this.#c), names, this.#signal);
+      done = joined(done, await this.#bringBack(names, momentName(step.moment), filled, end, step.ino));
+    }
+    return done;
   }
 
-  /** `now` is the directory that has the path. `end` is the first moment after the removal. */
-  async #bringBack(names: Names, at: When, now: Attr | undefined, end?: number): Promise<Restored> {
+  /**
+   * `now` is the directory that has the path. `end` is the first moment after the removal. `ino` is
+   * the source, if that had another path.
+   */
+  async #bringBack(
+    names: Names,
+    at: When,
+    now: Attr | undefined,
+    end?: number,
+    ino?: number,
+  ): Promise<Restored> {
     const past = await openPast(this.#c, at, names, this.#signal);
-    const old = await this.#source(past, names);
+    const old = await (ino === undefined
+      ? this.#source(past, names)
+      : past.meta.getattr(ino as Ino, this.#signal));
     // The other name of a hard link may be out of the reach of a visitor or a person by now.
     const relinks = this.#c.visitor === undefined && this.#c.user === undefined;
     const rules = { relinks, omissions: await this.#omissions(old, now, end) };

@@ -144,6 +144,8 @@ export async function removalOf(asking: Asking): Promise<Removal> {
     next: await ifListable(removal.next),
     earlier: await ifListable(removal.earlier),
     former: await ifListable(removal.former),
+    // The previous path of the directory may be closed.
+    origin: undefined,
   };
 }
 

@@ -1,7 +1,7 @@
 import { S_IFDIR } from '../../../base/posix.ts';
 import { EventKind, type JournalEvent } from '../../../gen/ringfs/v1/journal.ts';
 import type { Moment } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
+import type { Origin, Removal } from '../../../gen/ringfs/v1/versions.ts';
 import { momentAfter, momentBefore } from '../history/moments.ts';
 import { journalRows } from '../journal/read.ts';
 import { END, type PathSpan, spansOf } from './path-spans.ts';
@@ -57,7 +57,9 @@ export async function momentBeforeRemoval(
     const previous = await removalShortlyBefore(reader, span, run.moment);
     const earlier = previous && (await beginningOf(reader, span, previous)).moment;
     const end = (await momentAfter(reader.source, last.from.index))?.index;
-    found = { ...run, earlier, end, partial: (await beganOnArrival(reader, span, run.moment)) || undefined };
+    found = { ...run, earlier, end };
+    if (!(await beganOnArrival(reader, span, run.moment))) continue;
+    found = { ...found, partial: true, origin: await originOf(reader, span) };
   }
   return found;
 }
@@ -85,6 +87,15 @@ async function beganOnArrival(reader: Reader, span: PathSpan, moment: number): P
     return false;
   }
   return (await intervalOf(reader, span.ino, before, moment, span.born)).removals > 0;
+}
+
+/** The last moment before the move. Undefined if it has files that were removed before the move. */
+async function originOf(reader: Reader, { ino, born }: PathSpan): Promise<Origin | undefined> {
+  const before = await readableBefore(reader, born + 1);
+  if (before === undefined) return undefined;
+  if (!(await reader.scopes.has({ moment: before.index, root: reader.root }, ino, false))) return undefined;
+  const { removals, others } = await intervalOf(reader, ino, before, born + 1);
+  return removals > 0 ? undefined : { moment: before.index, ino, whole: others === 0 };
 }
 
 /** The bounds of a run are a guess. So the user is told of removals just outside of them. */

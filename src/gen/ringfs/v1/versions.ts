@@ -136,7 +136,19 @@ export interface Removal {
     | number
     | undefined;
   /** The run began before the first moment in which the directory has this path. */
-  partial?: boolean | undefined;
+  partial?:
+    | boolean
+    | undefined;
+  /** with `partial`, if the directory was moved here */
+  origin?: Origin | undefined;
+}
+
+/** A directory in the last moment before its move. It has lost no name between the two. */
+export interface Origin {
+  moment: number;
+  ino: number;
+  /** nor has it changed otherwise */
+  whole: boolean;
 }
 
 /** Asks how many names inodes have. An undelete tells a move from a removal by that. */
@@ -890,7 +902,15 @@ export const FindRemoval: MessageFns<FindRemoval> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { moment: 0, next: undefined, earlier: undefined, end: undefined, former: undefined, partial: undefined };
+  return {
+    moment: 0,
+    next: undefined,
+    earlier: undefined,
+    end: undefined,
+    former: undefined,
+    partial: undefined,
+    origin: undefined,
+  };
 }
 
 export const Removal: MessageFns<Removal> = {
@@ -912,6 +932,9 @@ export const Removal: MessageFns<Removal> = {
     }
     if (message.partial !== undefined) {
       writer.uint32(48).bool(message.partial);
+    }
+    if (message.origin !== undefined) {
+      Origin.encode(message.origin, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -975,6 +998,82 @@ export const Removal: MessageFns<Removal> = {
             }
 
             message.partial = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.origin = Origin.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOrigin(): Origin {
+  return { moment: 0, ino: 0, whole: false };
+}
+
+export const Origin: MessageFns<Origin> = {
+  encode(message: Origin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.moment !== 0) {
+      writer.uint32(8).uint64(message.moment);
+    }
+    if (message.ino !== 0) {
+      writer.uint32(16).uint64(message.ino);
+    }
+    if (message.whole !== false) {
+      writer.uint32(24).bool(message.whole);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Origin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOrigin();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.whole = reader.bool();
             continue;
           }
         }

@@ -66,7 +66,10 @@ async function screenedAnswer(
   if (!(await mayKnow(ctx, root))) throw denied();
   const closed = await closedPeriods(ctx, key, { root, names }, $case === 'versions' ? 0 : R_OK | X_OK);
   const isOpen = (index: number): boolean => !closed.some(({ born, died }) => born <= index && index <= died);
-  if ($case === 'removal') return isOpen(value.moment) ? answer : { $case, value: { moment: 0 } };
+  // The previous path of a directory may be closed.
+  if ($case === 'removal') {
+    return { $case, value: isOpen(value.moment) ? { ...value, origin: undefined } : { moment: 0 } };
+  }
   // A read of its moment tells the target of a former link, if the client may see it.
   const shown = (event: PathEvent): PathEvent =>
     event.attr === undefined || event.isCurrent || key.users.has(event.attr.uid)
