@@ -14,7 +14,7 @@ const KEY = { id: 'key', secret: new Uint8Array(32).fill(7) };
 /** The first one is too small for a pack. */
 const SIZES = [100, ...Array.from({ length: 20 }, () => 4 * KIB), 40 * KIB];
 
-/** Saves and restores files of `SIZES` and a twin, checks their content, and returns their extents. */
+/** Restores files of `SIZES` and a twin, checks their content, and returns their extents. */
 async function restored(
   backups: BackupSite,
   extentsOf: (content: Uint8Array) => Extent[],

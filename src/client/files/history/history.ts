@@ -59,8 +59,8 @@ export interface CloneOptions extends CopyingOptions, ReplaceOptions {}
 
 /**
  * The past of files, from history and from snapshots. All paths are those of the tree. A copy has
- * the old owners, modes, times, extended attributes and hard links, and shares the old blocks. With a
- * person's key, it is hers, and she gets only what `.snapshots` would show her.
+ * the old owners, modes, times, extended attributes and hard links, and shares the old blocks. With
+ * a person's key, it is hers, and she gets only what `.snapshots` would show her.
  *
  * Every method throws FsError. Those that copy throw GapsError before they change anything.
  */

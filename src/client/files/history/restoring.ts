@@ -78,8 +78,8 @@ export interface Restored extends RestoreOutcome {
   /** Of an undelete, if a previous directory with the path was removed. This `at` has its files. */
   readonly former?: string;
   /**
-   * Of an undelete, if the directory changed just before it got its path, and the removal began just
-   * after. Files that went first may not be back. History may have them under the previous path.
+   * Of an undelete, if the directory changed just before it got its path, and the removal began
+   * just after. The first files may not be back. History may have them under the previous path.
    */
   readonly partial?: true;
   /** Of an undelete or a dry run: the first 1,000 sources. A directory ends with a slash. */
