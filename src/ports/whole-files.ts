@@ -112,7 +112,7 @@ export interface WholeFiles {
    */
   transact(
     ctx: OpContext,
-    expected: readonly Expectation[],
+    expected: readonly (Expectation | ExpectedFile)[],
     changes: readonly FileChange[],
   ): Promise<readonly (Attr | undefined)[]>;
 }

@@ -4,7 +4,7 @@ import { toBinary } from '../../base/bytes.ts';
 import { FsError, hasCode } from '../../base/errno.ts';
 import type { Op, Precondition } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { Entry } from '../../ports/file-system.ts';
+import type { Entry, ExpectedFile } from '../../ports/file-system.ts';
 import { PreconditionFailed } from '../../ports/meta-service.ts';
 import { type Expectation, FileChanged } from '../../ports/whole-files.ts';
 import { type CommitSize, EMPTY_COMMIT, fitsCommit, joinedSize, sizeOfOp } from './commit-room.ts';
@@ -17,7 +17,7 @@ import { commitExpected } from './ops/make.ts';
 /** The part of one caller in a commit. */
 export interface Share {
   readonly ctx: VfsContext;
-  readonly expected: readonly Expectation[];
+  readonly expected: readonly (Expectation | ExpectedFile)[];
   /** See CommitOptions. 0 without blocks. */
   readonly uploadedAt: number;
   /** Appends its operations. It is called for each commit that carries them. */

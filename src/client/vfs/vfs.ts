@@ -305,7 +305,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   transact(
     ctx: OpContext,
-    expected: readonly Expectation[],
+    expected: readonly (Expectation | ExpectedFile)[],
     changes: readonly FileChange[],
   ): Promise<readonly (Attr | undefined)[]> {
     const parts = { contents: this.#contents, commits: this.#commits };

@@ -87,9 +87,9 @@ export class RedisListener {
     const { logger, timers, logins } = this.#c;
     const options = { ...this.#options, isPublic: !isLoopback(this.#options.listen) };
     const components = { tree, logger, logins, random: systemRandom, authenticator: this.#authenticator };
-    const service = new RedisService({ ...components, scripts: this.#scripts }, options);
+    const service = new RedisService({ ...components, timers, scripts: this.#scripts }, options);
     this.#service = service;
-    this.#sweep = service.newSweep(timers);
+    this.#sweep = service.newSweep();
     this.#sweep.start();
   }
 

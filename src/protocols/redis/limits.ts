@@ -36,12 +36,16 @@ export const COMMANDS_PER_RUN_MAX = 256;
 export const KEYS_PER_COMMIT_MAX = 250;
 /** Bytes of arguments in one commit, as long as more than one command is in it. */
 export const ARGUMENT_BYTES_PER_COMMIT_MAX = 384 * KIB;
+/** Pause after a commit, for the next commands of its clients. The commit may have stalled. */
+export const COMMIT_PAUSE_MS_MAX = 20;
 /** Bytes of values that one batch of commands reads, or its scripts make. All are in memory. */
 export const READ_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** Commands that wait for a commit: all connections with a full run would wait for minutes. */
 export const WAITING_COMMANDS_MAX = 65_536;
 /** Tries of a batch. After each failed one, another client has changed one of its keys. */
 export const COMMIT_TRIES_MAX = 100;
+/** Batches after a failed try that name each key. So other writers waste one commit in so many. */
+export const CONTENDED_BATCHES = 64;
 /** Tries to read several keys at one moment, before a commit checks that moment. */
 export const SNAPSHOT_TRIES_MAX = 4;
 

@@ -48,6 +48,7 @@ export interface RedisServiceOptions {
 
 export interface RedisServiceComponents {
   readonly tree: Tree;
+  readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   readonly authenticator: Authenticator;
@@ -81,13 +82,13 @@ export class RedisService {
     this.#options = options;
     this.#startedMs = msOfInstant(tree.meta.now());
     const { logins } = components;
-    this.#logins = logins && new Logins(logins, (rights) => this.#partsOf(rights, logins));
+    this.#logins = logins && new Logins(logins, (rights) => this.#partsOf(rights));
     const databases = new Databases(tree, options.root, options.owner);
     const { memoryBytesMax } = options;
     if (memoryBytesMax !== undefined) this.#eviction = new Eviction(memoryBytesMax);
     const own = new OwnChanges();
     this.store = { tree, databases, own, eviction: this.#eviction };
-    this.queue = new CommandQueue(this.store);
+    this.queue = new CommandQueue(this.store, components.timers);
     this.listings = new Listings(this.store, random);
     const { queue, listings } = this;
     const scripts = new ScriptCache(components.scripts);
@@ -106,8 +107,8 @@ export class RedisService {
   }
 
   /** The search for expired keys in the databases of the gateway. It is not started yet. */
-  newSweep(timers: Timers): Sweep {
-    const { logger } = this.#c;
+  newSweep(): Sweep {
+    const { timers, logger } = this.#c;
     return new Sweep({ ...this.store, ...this.#session, timers, logger, eviction: this.#eviction });
   }
 
@@ -115,7 +116,8 @@ export class RedisService {
    * Each token has a queue of its own, so no batch mixes the rights of two. The queues treat each
    * other like those of other gateways.
    */
-  #partsOf(rights: TokenRights, { timers }: LoginsComponents): Opened<SessionComponents> {
+  #partsOf(rights: TokenRights): Opened<SessionComponents> {
+    const { timers } = this.#c;
     const { identity, root, readOnly } = rights;
     const below = { ...this.#c.tree, ...(root !== undefined && { root }) };
     const tree = identity === undefined ? below : asPerson(below, identity);
@@ -123,7 +125,7 @@ export class RedisService {
     const [own, mayAll] = [new OwnChanges(), isAdministrator(rights)];
     const eviction = root === undefined ? this.#eviction : undefined;
     const store = { tree, databases, own, readOnly, eviction };
-    const queue = new CommandQueue(store, this.queue);
+    const queue = new CommandQueue(store, timers, this.queue);
     const listings = new Listings(store, this.#c.random, mayAll ? undefined : queue);
     const { scripts, counters } = this.#session;
     // The gateway's sweep does not reach the databases below a path. Refusals are normal here.

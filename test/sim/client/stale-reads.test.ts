@@ -54,7 +54,7 @@ class Simulation {
     const meta = this.cluster.client(name, { operationTimeoutMs: 60_000, staleMsMax: STALE_MS_MAX });
     const { logger, timers } = this.cluster;
     const files = new Vfs({ meta, blocks: new MemoryBlockService(new Map()), timers, logger });
-    const components = { tree: { meta, files }, random: this.random, logger };
+    const components = { tree: { meta, files }, timers, random: this.random, logger };
     const service = new RedisService(
       { ...components, authenticator: NO_AUTHENTICATION, scripts: new LuaEngine(this.cluster.timers) },
       { root: '/.redis', owner: { uid: 0, gid: 0 }, version: '0.0.0' },

@@ -64,6 +64,7 @@ export class RedisFixture {
     this.service = new RedisService(
       {
         tree,
+        timers: this.own.timers,
         random: systemRandom,
         logger: this.logger,
         authenticator,
@@ -75,7 +76,7 @@ export class RedisFixture {
 
   /** The search for expired keys and for those to evict. It runs only when the test says so. */
   sweep(): Sweep {
-    return this.service.newSweep(this.own.timers);
+    return this.service.newSweep();
   }
 
   client(): TestClient {

@@ -127,7 +127,8 @@ function values({ meta, files, user, checked }: Parts): WholeFiles {
     prefetch: (starts) => files.prefetch(starts),
     noteRead: (attr) => files.noteRead(attr),
     transact: checked(async (ctx, rights, expected, changes) => {
-      for (const parent of new Set(expected.map((each) => each.parent))) await rights.access(parent, X_OK);
+      const parents = new Set(expected.flatMap((each) => ('parent' in each ? each.parent : [])));
+      for (const parent of parents) await rights.access(parent, X_OK);
       const allowed: FileChange[] = [];
       for (const change of changes) allowed.push(await allowedChange({ user, rights }, change));
       return await files.transact(ctx, expected, allowed);

@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { checkName } from '../../../base/posix.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../../ports/meta-service.ts';
-import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
+import { type FileChange, FileChanged } from '../../../ports/whole-files.ts';
 import type { VfsContext } from '../context.ts';
 import { VFS_INLINE_BYTES_PER_TRANSACTION_MAX, VFS_INLINE_FILE_BYTES_MIN } from '../limits.ts';
 import { commitShares, type Share, type SharedCommits } from '../shared-commits.ts';
@@ -24,7 +24,7 @@ interface Parts {
 export async function transact(
   ctx: VfsContext,
   { contents, commits }: Parts,
-  expected: readonly Expectation[],
+  expected: Share['expected'],
   changes: readonly FileChange[],
 ): Promise<(Attr | undefined)[]> {
   const { core, signal } = ctx;
@@ -94,13 +94,15 @@ async function makeReady(
 /** A commit that relies on locks of its caller stays alone, because it fails with them. */
 function mayShare(
   { core, caller }: VfsContext,
-  expected: readonly Expectation[],
+  expected: Share['expected'],
   [change, ...more]: readonly FileChange[],
 ): boolean {
   if (change === undefined || more.length > 0 || change.type === 'rename' || change.type === 'mark') {
     return false;
   }
   const { parent, name } = change.entry;
-  const isAboutEntry = expected.every((each) => each.parent === parent && equalBytes(each.name, name));
+  const isAboutEntry = expected.every(
+    (each) => 'name' in each && each.parent === parent && equalBytes(each.name, name),
+  );
   return isAboutEntry && (core.tenures.isEmpty || core.tenures.of(caller.pid, parent).length === 0);
 }

@@ -1,15 +1,18 @@
 import { assert } from '../../../base/assert.ts';
 import { asFsError, type ErrnoName, FsError } from '../../../base/errno.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
+import type { Timers } from '../../../ports/clock.ts';
 import { FileChanged } from '../../../ports/whole-files.ts';
 import {
   ARGUMENT_BYTES_PER_COMMIT_MAX,
   COMMIT_TRIES_MAX,
+  CONTENDED_BATCHES,
   KEYS_PER_COMMIT_MAX,
   SNAPSHOT_TRIES_MAX,
   WAITING_COMMANDS_MAX,
 } from '../limits.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
+import { CommitPause } from './commit-pause.ts';
 import { PastReads } from './past-reads.ts';
 import { View, type ViewComponents } from './view.ts';
 import { writeView } from './write-view.ts';
@@ -52,11 +55,14 @@ export class CommandQueue {
   readonly #c: ViewComponents;
   #waiting: Waiting[] = [];
   #running = false;
+  #contendedBatchesLeft = 0;
+  readonly #pause: CommitPause;
   readonly #counts: { -readonly [Name in keyof QueueStats]: number };
 
   /** The stats of `main` include this queue. */
-  constructor(components: ViewComponents, main?: CommandQueue) {
+  constructor(components: ViewComponents, timers: Timers, main?: CommandQueue) {
     this.#c = components;
+    this.#pause = new CommitPause(timers);
     this.#counts = main === undefined ? { commands: 0, commits: 0, retries: 0, staleReads: 0 } : main.#counts;
   }
 
@@ -77,6 +83,8 @@ export class CommandQueue {
     }
     return new Promise((resolve) => {
       this.#waiting.push({ work, resolve });
+      this.#pause.commandCame();
+      if (this.#waiting.length >= KEYS_PER_COMMIT_MAX) this.#pause.end();
       if (!this.#running) void this.#run();
     });
   }
@@ -127,11 +135,19 @@ export class CommandQueue {
     this.#running = true;
     // Commands that arrive in the same turn of the event loop share the first commit, too.
     await new Promise((resolve) => setImmediate(resolve));
-    while (this.#waiting.length > 0) await this.#batch(this.#take());
+    while (this.#waiting.length > 0) {
+      const { length } = this.#waiting;
+      if (length < KEYS_PER_COMMIT_MAX && this.#fitting() === length) await this.#pause.wait();
+      const batch = this.#waiting.splice(0, this.#fitting());
+      this.#pause.commitBegins();
+      await this.#batch(batch);
+      this.#pause.answered(batch.length);
+    }
     this.#running = false;
   }
 
-  #take(): Waiting[] {
+  /** The number of waiting commands that fit into the next commit. */
+  #fitting(): number {
     let keys = 0;
     let bytes = 0;
     let count = 0;
@@ -141,7 +157,7 @@ export class CommandQueue {
       if (count > 0 && (keys > KEYS_PER_COMMIT_MAX || bytes > ARGUMENT_BYTES_PER_COMMIT_MAX)) break;
       count++;
     }
-    return this.#waiting.splice(0, count);
+    return count;
   }
 
   async #batch(batch: readonly Waiting[]): Promise<void> {
@@ -151,13 +167,15 @@ export class CommandQueue {
       try {
         const view = new View(this.#c);
         const replies = await runAll(view, works);
-        await writeView(this.#c, view);
+        await writeView(this.#c, view, this.#contendedBatchesLeft > 0);
+        if (this.#contendedBatchesLeft > 0) this.#contendedBatchesLeft--;
         if (view.changed) this.#counts.commits++;
         for (const [i, { resolve }] of batch.entries()) resolve(replies[i] as Reply);
         return;
       } catch (thrown) {
         if (!(thrown instanceof FileChanged)) return await this.#failed(batch, thrown);
         this.#counts.retries++;
+        this.#contendedBatchesLeft = CONTENDED_BATCHES;
       }
     }
     const error = new ReplyError('TRYAGAIN other clients keep changing these keys');

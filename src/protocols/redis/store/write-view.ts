@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { modeOfSuccessor } from '../../../client/files/traits.ts';
+import type { ExpectedFile } from '../../../ports/file-system.ts';
 import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
 import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
 import { type Databases, PRIVATE_FILE_MODE } from './databases.ts';
@@ -12,13 +13,17 @@ import { goneIsChanged, type KeyState, type View, type ViewComponents } from './
  * Commits the changes of a view, if all of its keys are still as it found them. Throws FileChanged
  * and FsError. Without changes, this checks that there was a moment with all the states that the
  * view has read.
+ *
+ * `isContended`: other clients probably add or remove keys. Otherwise the version of a directory
+ * stands for all names in it, which spares each server the read of an entry for each key.
  */
-export async function writeView(components: ViewComponents, view: View): Promise<void> {
+export async function writeView(components: ViewComponents, view: View, isContended: boolean): Promise<void> {
   const { tree, databases, own } = components;
   const changes = view.states.map((state) => changeOf(state, databases));
   const some = changes.filter((change) => change !== undefined);
-  const made =
-    some.length > 0 || !(await view.isSnapshot()) ? await commit(components, view, some) : undefined;
+  const needsCommit = some.length > 0 || !(await view.isSnapshot());
+  const byName = isContended || view.states.length === 1;
+  const made = needsCommit ? await commit(components, view, some, byName) : undefined;
   for (const [i, state] of view.states.entries()) {
     const change = changes[i];
     if (change?.type === 'write') {
@@ -34,12 +39,13 @@ async function commit(
   { tree, databases, readOnly }: ViewComponents,
   view: View,
   changes: readonly FileChange[],
+  byName: boolean,
 ): Promise<ReadonlySet<FileChange>> {
   // Scripts may use keys that they have not named. A key that is only read needs no operation.
   if (changes.length > KEYS_PER_COMMIT_MAX || view.states.length > 2 * KEYS_PER_COMMIT_MAX) {
     throw new FsError('E2BIG', `too many keys for one atomic command; use at most ${KEYS_PER_COMMIT_MAX}`);
   }
-  const expected: Expectation[] = [];
+  const expected: (Expectation | ExpectedFile)[] = [];
   for (const database of new Set(view.states.map((state) => state.database))) {
     const directory = await view.directory(database);
     if (directory === undefined) {
@@ -47,11 +53,13 @@ async function commit(
       throw new FileChanged();
     }
     const { entry, ino, version } = directory;
-    expected.push({ ...entry, ino, version: view.isPinned(database) ? version : undefined });
+    expected.push({ ...entry, ino, version: byName && !view.isPinned(database) ? undefined : version });
   }
   for (const { directory, name, file } of view.states) {
     assert(directory !== undefined, 'all databases of the view exist');
-    expected.push({ parent: directory.ino, name, ino: (file?.ino ?? 0) as Ino, version: file?.version });
+    const ino = (file?.ino ?? 0) as Ino;
+    if (byName) expected.push({ parent: directory.ino, name, ino, version: file?.version });
+    else if (file !== undefined) expected.push({ ino, version: file.version });
   }
   const attrs = await tree.files.transact(databases.ctx, expected, changes).catch(goneIsChanged);
   return new Set(changes.filter((change, i) => change.type === 'write' && attrs[i]?.ino !== change.old?.ino));
