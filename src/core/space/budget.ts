@@ -89,3 +89,12 @@ export function roomBytes({ totalBytes, freeBytes, folderBytes, stateBytes }: Di
 export function bytesKeptForMetadata(use: DiskUse): number {
   return use.freeBytes - roomBytes(use) + ROOM_BYTES_LOW + diskBudget(use.totalBytes).spareBytes;
 }
+
+/** No program writes faster to a disk: 4 GiB a second. */
+const FILL_BYTES_PER_MS = 4 * MIB;
+/** A program can also reserve space at once, so each disk is measured this often. */
+const MEASURE_PAUSE_MS_MAX = 1_000;
+
+/** The time until a disk is measured again. Writes cannot take `spareBytes` in a longer pause. */
+export const measurePauseMs = (spareBytes: number, pauseMsMin: number): number =>
+  clamp(spareBytes / FILL_BYTES_PER_MS, pauseMsMin, MEASURE_PAUSE_MS_MAX);

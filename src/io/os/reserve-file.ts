@@ -3,7 +3,7 @@ import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { appendFile, mkdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { MIB } from '../../base/limits.ts';
-import { diskBudget, START_BYTES_MIN } from '../../core/space/budget.ts';
+import { diskBudget, measurePauseMs, START_BYTES_MIN } from '../../core/space/budget.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -65,9 +65,10 @@ export class ReserveFile {
       if (first) await onWaiting();
       await this.#c.timers.sleep(CHECK_INTERVAL_MS, signal);
     }
-    const run = async (): Promise<void> => {
-      await this.check('running');
+    const run = async (): Promise<number> => {
+      const freeBytes = await this.check('running');
       this.#hasFailed = false;
+      return measurePauseMs(freeBytes - NEEDED_BELOW_BYTES, CHECK_INTERVAL_MS);
     };
     this.#checks = new Chore(this.#c, {
       intervalMs: CHECK_INTERVAL_MS,

@@ -60,7 +60,7 @@ export class Reclaimer {
   }
 
   /**
-   * Compacts if that is due. Call it a few times a second. `urgent`: the disk is nearly full.
+   * Compacts if that is due. Call it at least once a second. `urgent`: the disk is nearly full.
    * Throws the errors of the store.
    */
   async consider(urgent: boolean, freeBytes: () => Promise<number>): Promise<void> {

@@ -4,6 +4,7 @@ import {
   bytesKeptForMetadata,
   type DiskUse,
   diskBudget,
+  measurePauseMs,
   ROOM_BYTES_LOW,
   roomBytes,
 } from '../../../core/space/budget.ts';
@@ -14,7 +15,7 @@ import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import type { RaftLogStore } from './log-store.ts';
 import type { StateStore } from './state-store.ts';
 
-const MEASURE_INTERVAL_MS = 250;
+const MEASURE_PAUSE_MS_MIN = 250;
 /** A voter that has not answered a heartbeat for this long is down, and its disk does not count. */
 const REPORT_AGE_MS_MAX = 3_000;
 /** With more room than this, the entries after a measurement cannot matter. */
@@ -68,7 +69,8 @@ export class DiskRoom {
     const { timers, storage, logger } = this.#c;
     this.#forgetOldEntries();
     if (this.#measuring || timers.nowMs() < this.#dueMs) return;
-    this.#dueMs = timers.nowMs() + MEASURE_INTERVAL_MS;
+    const spareBytes = (this.ownBytes ?? 0) - PLENTY_BYTES;
+    this.#dueMs = timers.nowMs() + measurePauseMs(spareBytes, MEASURE_PAUSE_MS_MIN);
     void this.measure();
     if (this.#use === undefined) return;
     const { totalBytes, freeBytes } = this.#use;

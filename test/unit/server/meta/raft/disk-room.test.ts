@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { diskBudget, roomBytes } from '../../../../../src/core/space/budget.ts';
 import {
   RaftConfState,
@@ -18,11 +19,11 @@ const totalBytes = 1024 * MIB;
 const EMPTY = new Uint8Array();
 const ANSWER = { ...RaftMessage.decode(EMPTY), type: RaftMessageType.HEARTBEAT_RESPONSE };
 
-/** Replica s1 of three, on a disk with 100 MiB of room. */
-async function setUp() {
+/** Replica s1 of three, on a disk with so much room. */
+async function setUp(room = 100 * MIB) {
   const timers = new SteppedTimers();
   const use = { totalBytes, freeBytes: totalBytes, folderBytes: 0, stateBytes: 0 };
-  use.freeBytes -= roomBytes(use) - 100 * MIB;
+  use.freeBytes -= roomBytes(use) - room;
   const confState = { ...RaftConfState.decode(EMPTY), voters: ['s1', 's2', 's3'] };
   const log = await RaftLogStore.open(new MemoryMetaStorage());
   await log.load();
@@ -45,10 +46,29 @@ async function setUp() {
     await disk.measure();
     return disk.outgoing([ANSWER])[0]?.room?.displaced;
   };
-  return { timers, disk, take, log, confState };
+  return { timers, disk, take, log, confState, use };
 }
 
 describe('the room on the disk of a replica', () => {
+  for (const [room, pauseMs] of [
+    [100 * MIB, 250],
+    [3024 * MIB, 500],
+    [2 ** 40, 1_000],
+  ] as const) {
+    it(`is measured every ${pauseMs} ms if it has ${room / MIB} MiB`, async () => {
+      const { timers, disk, use } = await setUp(room);
+      const roomAfter = async (ms: number): Promise<number | undefined> => {
+        timers.advance(ms);
+        disk.tick();
+        await setImmediate();
+        return disk.ownBytes;
+      };
+      await roomAfter(0);
+      use.freeBytes -= MIB;
+      assert.deepEqual([await roomAfter(pauseMs - 1), await roomAfter(1)], [room, room - MIB]);
+    });
+  }
+
   it('ends by its own rows, and the alarm says to delete files', async () => {
     const { disk, take } = await setUp();
     assert.equal(disk.alarm(), undefined);
