@@ -1,10 +1,9 @@
 import { PACKED_FILE_BYTES_MAX, PACKED_FILE_BYTES_MIN } from '../../base/limits.ts';
-import { packReferences } from '../../content/small-files.ts';
+import { type Pack, packReferences } from '../../content/small-files.ts';
 import { endOf } from '../../core/namespace/extents.ts';
 import { extentsSentBy } from '../../core/namespace/operations.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
-import type { Packer } from '../meta/write-behind/log/packer.ts';
 import * as op from '../vfs/op.ts';
 import type { Commit } from './op-queue.ts';
 
@@ -23,6 +22,11 @@ export const withExtents = (ops: readonly Op[], change: (extents: Extent[]) => E
     return write === undefined ? each : op.writeExtents({ ...write, extents: change(write.extents) });
   });
 
+export interface PackStore {
+  /** Undefined, at once or later, if the bytes of these extents stay inline. Never rejects. */
+  store(extents: readonly Extent[]): Promise<Pack | undefined> | undefined;
+}
+
 type Send = (ops: readonly Op[], uploadedAt?: number) => ReturnType<MetaService['commit']>;
 
 /**
@@ -30,7 +34,7 @@ type Send = (ops: readonly Op[], uploadedAt?: number) => ReturnType<MetaService[
  * full or slow ring fails no restore.
  */
 export class PastPacks {
-  readonly #packer: Pick<Packer, 'store'>;
+  readonly #packer: PackStore;
   readonly #send: Send;
   /**
    * An index that was known before any extent was read. Each block of the past had references
@@ -40,7 +44,7 @@ export class PastPacks {
   /** Garbage collection has passed `#readAt`, so the leader takes no new block with that index. */
   #isOverdue = false;
 
-  constructor(packer: Pick<Packer, 'store'>, send: Send, readAt: number) {
+  constructor(packer: PackStore, send: Send, readAt: number) {
     this.#packer = packer;
     this.#send = send;
     this.#readAt = readAt;

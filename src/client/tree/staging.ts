@@ -5,12 +5,11 @@ import { S_IFDIR } from '../../base/posix.ts';
 import { ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
-import type { Packer } from '../meta/write-behind/log/packer.ts';
 import * as op from '../vfs/op.ts';
 import { move, PRIVATE_DIRECTORY } from './builder.ts';
 import { entriesOf } from './entries.ts';
 import { type Commit, type NewInode, OpQueue } from './op-queue.ts';
-import { PastPacks } from './packing.ts';
+import { type PackStore, PastPacks } from './packing.ts';
 
 /** The name and the owner of a staging directory. */
 export interface StagingName {
@@ -25,7 +24,7 @@ export interface StagingComponents {
   readonly present: MetaService;
   readonly signal?: AbortSignal | undefined;
   /** Without it, inline content stays inline. */
-  readonly packer?: Pick<Packer, 'store'> | undefined;
+  readonly packer?: PackStore | undefined;
 }
 
 export const makePrivateDirectory = (parent: number, name: Uint8Array, { uid, gid }: Owner): Op =>

@@ -18,7 +18,7 @@ export class WindowShare {
     this.#roomBytes = roomBytes;
   }
 
-  /** The stream reads `length` bytes now. Returns the most bytes that may be fetched ahead of it. */
+  /** The stream reads `length` bytes. Returns the most bytes that may be fetched ahead of it. */
   bytesFor(stream: object, length: number): number {
     this.#readBytes += length;
     this.#streams.delete(stream);

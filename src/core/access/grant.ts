@@ -37,7 +37,7 @@ const textOf = (rights: Grant): string =>
 
 export const isSameGrant = (a: Grant, b: Grant): boolean => textOf(a) === textOf(b);
 
-/** Takes from `other` what a user database decides. Undefined if `rights` follow no such account. */
+/** Takes what a user database decides from `other`. Undefined unless `rights` follow its uid. */
 export function withGroupsOf<Rights extends Grant>(rights: Rights, other: Grant): Rights | undefined {
   const { squash, groups, groupsSource } = other;
   const isFollowed = rights.account !== undefined && squash?.uid === rights.squash?.uid;

@@ -14,7 +14,7 @@ async function writing(putError?: FsError) {
   const ended: string[] = [];
   const close = (): Promise<unknown> => vfs.close().then(() => ended.push('client'));
   const client = {
-    meta,
+    meta: Object.assign(meta, { packerFor: () => undefined }),
     tree: meta,
     files: vfs,
     close,
