@@ -99,7 +99,7 @@ export class Snapshots {
 
   /**
    * Brings back a file or a tree, with owners, modes, times, extended attributes and hard links.
-   * The copy appears at once when it is complete, and no content is sent. It replaces nothing: an
+   * The copy shares the old blocks, and appears at once when complete. It replaces nothing: an
    * existing target gives EEXIST.
    */
   async restore(name: string, options: RestoreOptions = {}): Promise<Restored> {

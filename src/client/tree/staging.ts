@@ -23,8 +23,8 @@ export interface StagingName {
 export interface StagingComponents {
   readonly present: MetaService;
   readonly signal?: AbortSignal | undefined;
-  /** Without it, inline content stays inline. */
-  readonly packer?: PackStore | undefined;
+  /** Without it, inline content stays inline. See `PastPacks` for `readAt`. */
+  readonly packing?: { readonly packer: PackStore; readonly readAt: number } | undefined;
 }
 
 export const makePrivateDirectory = (parent: number, name: Uint8Array, { uid, gid }: Owner): Op =>
@@ -47,9 +47,9 @@ export class Staging {
   readonly #own: StagingName;
   #made: NewInode | undefined;
 
-  /** Without `queue`, it copies the past. It must then be made before any extent is read. */
+  /** Without `queue`, it copies the past. */
   constructor(
-    { present, signal, packer }: StagingComponents,
+    { present, signal, packing }: StagingComponents,
     parent: Attr,
     own: StagingName,
     queue?: OpQueue,
@@ -65,7 +65,7 @@ export class Staging {
         throw isGone ? new FsError('ESTALE', 'that past was deleted meanwhile') : error;
       });
     };
-    const packs = packer && new PastPacks(packer, send, present.seenIndex());
+    const packs = packing && new PastPacks(packing.packer, send, packing.readAt);
     this.queue = queue ?? new OpQueue(send, { worksAhead: true, prepare: packs?.prepare });
   }
 

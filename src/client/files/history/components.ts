@@ -8,10 +8,12 @@ import type { MetaService } from '../../../ports/meta-service.ts';
 import type { SnapshotService } from '../../../ports/snapshots.ts';
 import type { VersionService } from '../../../ports/versions.ts';
 import type { Version } from '../../tree/differences.ts';
+import type { PackStore } from '../../tree/packing.ts';
 import type { RestoreComponents } from '../../tree/restore/restore.ts';
 
-export interface HistoryComponents
-  extends Pick<RestoreComponents, 'ownRights' | 'person' | 'ownCopier' | 'packer'> {
+export interface HistoryComponents extends Pick<RestoreComponents, 'ownRights' | 'person' | 'ownCopier'> {
+  /** Without it, the inline content of a copy stays inline. */
+  readonly packer?: PackStore | undefined;
   readonly present: MetaService;
   readonly snapshots: SnapshotService;
   readonly versions: VersionService;

@@ -113,17 +113,19 @@ export class Restoring {
   readonly #options: Options;
   readonly #signal: AbortSignal | undefined;
   readonly #staging: StagingName;
+  readonly #packing: RestoreComponents['packing'];
   readonly #plan = new Plan();
   readonly #inheritance: Inheritance;
 
-  /** Throws EROFS. */
+  /** It must be made before its past is opened, which caches extents. Throws EROFS. */
   constructor(components: HistoryComponents, options: Options) {
-    const { readOnly, squash, owner, random } = components;
+    const { readOnly, squash, owner, random, packer, present } = components;
     if (readOnly !== undefined) throw new FsError('EROFS', readOnly);
     this.#c = components;
     this.#options = options;
     this.#inheritance = new Inheritance(components);
     this.#signal = options.signal;
+    this.#packing = packer && { packer, readAt: present.seenIndex() };
     const name = encoder.encode(`${STAGING_PREFIX}${toHex(random.bytes(STAGING_RANDOM_BYTES))}`);
     this.#staging = { ...(squash ?? owner), name, login: components.login };
   }
@@ -291,6 +293,7 @@ export class Restoring {
       ...options,
       ...source,
       ...rules,
+      packing: this.#packing,
       plan: this.#plan,
       onTree: this.#inheritance.onTree,
     };

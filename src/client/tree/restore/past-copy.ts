@@ -90,7 +90,7 @@ export abstract class PastCopy<Made> {
   }
 }
 
-/** Queues the operations for the copies. They refer to the old blocks, so no content is sent. */
+/** Queues the operations for the copies. They refer to the old blocks. */
 export class QueuedCopy extends PastCopy<NewInode> {
   readonly #source = sourceTree(this.c.past, 'copy', this.c);
   readonly #builder: TreeBuilder;
