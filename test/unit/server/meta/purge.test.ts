@@ -272,6 +272,20 @@ describe('an erasure', () => {
       assert.equal(await site.stores('secret'), false);
     }));
 
+  it('of all history gives up a pack that was rewritten after the last change', () =>
+    Site.run(async (site) => {
+      const { server, replica } = site.cluster.leader!;
+      const ino = await site.made(op.mkfile(site.d, 'packed'));
+      await site.made(op.write(ino, [op.packed(0, 10, 'p', 0, 50)]));
+      await server.sweepPast(0);
+      const ranges = [{ blockId: op.blockId('p'), blockOffset: 0, length: 10, newOffset: 0 }];
+      const value = { blockId: op.blockId('q'), blockLength: 10, uploadedAt: 0, files: [{ ino, ranges }] };
+      assert.equal(await proposeOrFail(replica, { $case: 'repack', value }), 1);
+      assert.equal((await server.history())!.heldBytes, 50);
+      await server.sweepPast(0);
+      assert.equal((await server.history())!.heldBytes, 0);
+    }));
+
   for (const other of ['a repack', 'another erasure'] as const) {
     it(`leaves no deleted bytes in the pack that ${other} is making`, () =>
       Site.run(async (site) => {

@@ -43,8 +43,12 @@ export class Expiry extends Chore {
    */
   async shorten(keepMs: number): Promise<number> {
     const { replica, ticker } = this.#c;
-    if (keepMs === 0) return await this.#dropBefore((await ticker.cut()) || NEVER);
-    return await this.#dropBefore(await horizonOf(replica.state, keepMs / 1000, ticker.elapsedMs()));
+    if (keepMs > 0) {
+      return await this.#dropBefore(await horizonOf(replica.state, keepMs / 1000, ticker.elapsedMs()));
+    }
+    // The rewrite of a pack makes no moment, so the newest one may still hold the old pack.
+    ticker.changed();
+    return await this.#dropBefore((await ticker.cut()) || NEVER);
   }
 
   async #check(): Promise<number> {
