@@ -1,10 +1,9 @@
 import { PACKED_FILE_BYTES_MAX, PACKED_FILE_BYTES_MIN } from '../../base/limits.ts';
 import { type Pack, packReferences } from '../../content/small-files.ts';
 import { endOf } from '../../core/namespace/extents.ts';
-import { extentsSentBy } from '../../core/namespace/operations.ts';
+import { extentsSentBy, withExtents } from '../../core/namespace/operations.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
-import * as op from '../vfs/op.ts';
 import type { Commit } from './op-queue.ts';
 
 /**
@@ -14,13 +13,6 @@ import type { Commit } from './op-queue.ts';
 
 export const belongsInPack = (extent: Extent): boolean =>
   extent.inline.length >= PACKED_FILE_BYTES_MIN && endOf(extent) <= PACKED_FILE_BYTES_MAX;
-
-/** The same operations, in which `change` has replaced the extents of each write. */
-export const withExtents = (ops: readonly Op[], change: (extents: Extent[]) => Extent[]): Op[] =>
-  ops.map((each) => {
-    const write = each.body?.$case === 'writeExtents' ? each.body.value : undefined;
-    return write === undefined ? each : op.writeExtents({ ...write, extents: change(write.extents) });
-  });
 
 export interface PackStore {
   /** Undefined, at once or later, if the bytes of these extents stay inline. Never rejects. */

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { F_UNLCK } from '../../base/posix.ts';
 import type { Extent, MakeNode, Op, SetLock } from '../../gen/ringfs/v1/namespace.ts';
 import { type NamedEntry, NONE, type Operation } from './operation.ts';
@@ -61,6 +62,15 @@ export function extentsSentBy({ body }: Op): readonly Extent[] {
   const operation = body && operationOf(body);
   return operation?.subject === 'inode' ? operation.extents(body!.value) : NONE;
 }
+
+/** The same operations, in which `change` has replaced the extents that each one carries. */
+export const withExtents = (ops: readonly Op[], change: (extents: Extent[]) => Extent[]): Op[] =>
+  ops.map((op) => {
+    const { body } = op;
+    if (body === undefined || extentsSentBy(op).length === 0) return op;
+    assert('extents' in body.value, 'an operation carries its extents in the field `extents`');
+    return { body: { ...body, value: { ...body.value, extents: change(body.value.extents) } } } as Op;
+  });
 
 /** The entries that an operation adds, removes or replaces. */
 export function entriesNamedBy({ body }: Op): readonly NamedEntry[] {

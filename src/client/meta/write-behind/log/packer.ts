@@ -4,7 +4,7 @@ import { totalLength } from '../../../../base/bytes.ts';
 import { INLINE_BYTES_MAX, PACK_BYTES_MAX } from '../../../../base/limits.ts';
 import { storePack } from '../../../../content/block-upload.ts';
 import { isWaiting, type Pack, packReferences } from '../../../../content/small-files.ts';
-import { extentsSentBy } from '../../../../core/namespace/operations.ts';
+import { extentsSentBy, withExtents } from '../../../../core/namespace/operations.ts';
 import type { Change, Extent, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../../ports/block-service.ts';
 import type { Timers } from '../../../../ports/clock.ts';
@@ -117,12 +117,7 @@ function referringTo(changes: readonly Change[], pack: Pack): Change[] {
   const refer = packReferences(pack);
   return changes.map((change) => {
     if (packableBytesOf(change.ops) === 0) return change;
-    const ops = change.ops.map((op): Op => {
-      const { body } = op;
-      if (body === undefined || !extentsSentBy(op).some(isWaiting)) return op;
-      assert('extents' in body.value, 'an operation carries its extents in the field `extents`');
-      return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
-    });
+    const ops = withExtents(change.ops, (extents) => extents.map(refer));
     // Other blocks of the change were uploaded before the pack.
     return { ...change, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
   });
