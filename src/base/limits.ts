@@ -154,6 +154,8 @@ export const RECONCILE_PAGE_PAUSE_MS = 100;
 export const RECONCILE_BLOCKS_PER_SECOND = 20_000;
 /** A block node compares its copies with the rows again after this many graces. */
 export const RECONCILE_INTERVAL_GRACES = 5;
+/** Pause between two reports of a block node to the leader. Each answer has the registry. */
+export const BLOCK_NODE_REPORT_MS = 1_000;
 /** Block nodes in the registry, without removed ones. */
 export const BLOCK_NODES_MAX = 4096;
 /** In a ring up to this size, any work may concern all nodes. A larger one is asked in parts. */

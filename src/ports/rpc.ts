@@ -20,6 +20,10 @@ export class RpcError extends Error {
   }
 }
 
+/** Whether a call has run out of time. The peer may still be working on it. */
+export const isUnanswered = (error: unknown): boolean =>
+  error instanceof RpcError && error.code === 'deadline';
+
 /** Every message of a stream service has an id: 0 for a push, otherwise the id of the request. */
 export interface RpcMessage {
   id: number;
@@ -78,7 +82,7 @@ export interface RpcConnectOptions<Res extends RpcMessage> {
   /** Called synchronously for every message with id 0, in order with the replies. */
   readonly onPush?: (body: NonNullable<BodyOf<Res>>) => void;
   readonly onClose?: (reason: RpcError) => void;
-  /** Default: 2,000 ms. */
+  /** The attempt fails after this long without progress. Default: 2,000 ms. */
   readonly connectTimeoutMs?: number;
 }
 

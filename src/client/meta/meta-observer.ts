@@ -1,4 +1,5 @@
 import { ERRNO } from '../../base/errno.ts';
+import { Patience } from '../../base/patience.ts';
 import type { Random } from '../../base/random.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import type {
@@ -71,6 +72,7 @@ export class MetaObserver {
   #expected: KnownCluster | undefined;
   #registry = RegistryCopy.NONE;
   #next = 0;
+  readonly #patience = new Patience();
 
   constructor(components: Components, options: Options) {
     this.#components = components;
@@ -167,7 +169,7 @@ export class MetaObserver {
       const expected = this.#components.pin?.expected();
       try {
         const connection = await this.#connect(hint, expected);
-        const reply = await connection.call(body, { silenceMs: CALL_TIMEOUT_MS, signal });
+        const reply = await this.#timed(connection, body);
         if (reply.$case === 'error' && reply.value.errno === ERRNO.EXDEV) return reply;
         if (reply.$case === 'error') throw errorOf(reply.value);
         if (reply.$case !== 'notLeader') return reply;
@@ -186,6 +188,15 @@ export class MetaObserver {
     throw last;
   }
 
+  async #timed(connection: RpcConnection<MetaRequest, MetaReply>, body: Request): Promise<Reply> {
+    const { timers } = this.#components;
+    const sentMs = timers.nowMs();
+    const silenceMs = this.#patience.limitMs(CALL_TIMEOUT_MS);
+    const reply = await connection.call(body, { silenceMs, signal: this.#closing.signal });
+    this.#patience.note(timers.nowMs() - sentMs);
+    return reply;
+  }
+
   async #connect(
     hint: string | undefined,
     known: KnownCluster | undefined,
@@ -202,13 +213,10 @@ export class MetaObserver {
     this.#connection = connection;
     this.#expected = known;
     this.#closing.signal.throwIfAborted();
-    const hello = await connection.call(
-      {
-        $case: 'hello',
-        value: { session: 0, nonce: new Uint8Array(0), client: name, clusterId, observer: true, known },
-      },
-      { silenceMs: CALL_TIMEOUT_MS, signal: this.#closing.signal },
-    );
+    const hello = await this.#timed(connection, {
+      $case: 'hello',
+      value: { session: 0, nonce: new Uint8Array(0), client: name, clusterId, observer: true, known },
+    });
     if (hello.$case === 'error') throw new Error(hello.value.message);
     const inDoubt = hello.$case === 'hello' && mayBeOutdated(hello.value);
     const refusal = inDoubt ? await serverRefusal(connection, address) : undefined;

@@ -2,6 +2,7 @@ import { Backoff } from '../../base/backoff.ts';
 import { FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import { BULK_BYTES_MIN, SMALL_RING_NODES_MAX } from '../../base/limits.ts';
+import { Patience } from '../../base/patience.ts';
 import type { Random } from '../../base/random.ts';
 import {
   BlockErrorCode,
@@ -17,7 +18,7 @@ import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, type RpcConnection, type RpcConnector, RpcError } from '../../ports/rpc.ts';
 import { NODE_BACKOFF, NODE_DOWN_MS, NODE_IDLE_MS, NODE_STALLED_MS_MAX } from './limits.ts';
-import { SilenceWatch } from './silence-watch.ts';
+import { type SilenceHooks, SilenceWatch } from './silence-watch.ts';
 
 type Connection = RpcConnection<BlockRequest, BlockReply>;
 type Connector = RpcConnector<BlockRequest, BlockReply>;
@@ -41,6 +42,8 @@ export interface NodeCallOptions extends RpcCallOptions {
   readonly lane?: Lane;
   /** Size of the block in the request or its reply, at most. It chooses the connection. */
   readonly blockBytes?: number;
+  /** For a request that needs next to no work: its `silenceMs`, unless the node is overloaded. */
+  readonly promptMs?: number;
 }
 
 export interface BlockNodePoolComponents {
@@ -72,6 +75,7 @@ type Opened = { readonly connection: Connection } & BlockHelloReply;
 class Node {
   readonly address: string;
   readonly backoff: Backoff;
+  readonly patience = new Patience();
   readonly watch: SilenceWatch;
   /** By lane, or by the connector of a bulk connection. */
   readonly connections = new Map<Lane | Connector, Connection>();
@@ -97,10 +101,10 @@ class Node {
   /** The connections are closed when the last call ends. */
   closesWhenIdle = false;
 
-  constructor(address: string, backoff: Backoff, watch: SilenceWatch) {
+  constructor(address: string, backoff: Backoff, timers: Timers, hooks: SilenceHooks) {
     this.address = address;
     this.backoff = backoff;
-    this.watch = watch;
+    this.watch = new SilenceWatch(timers, this.patience, hooks);
   }
 
   add(key: Lane | Connector, opened: Opened): void {
@@ -184,7 +188,7 @@ export class BlockNodePool {
    * belongs to another cluster.
    */
   async call(address: string, body: RequestBody, options: NodeCallOptions = {}): Promise<ReplyBody> {
-    const { lane = 'control', blockBytes = 0 } = options;
+    const { lane = 'control', blockBytes = 0, promptMs } = options;
     const { timers } = this.#c;
     const node = this.#node(address);
     node.outstanding++;
@@ -201,15 +205,16 @@ export class BlockNodePool {
         node.watch.heard();
         options.onProgress?.();
       };
+      const silenceMs = promptMs === undefined ? options.silenceMs : node.patience.limitMs(promptMs);
       const startMs = timers.nowMs();
       let reply: ReplyBody;
       node.watch.callBegins();
       try {
-        reply = await connection.call(body, { ...options, onProgress });
+        reply = await connection.call(body, { ...options, silenceMs, onProgress });
       } finally {
         node.watch.callEnds();
       }
-      this.#answered(node, timers.nowMs() - startMs);
+      this.#answered(node, timers.nowMs() - startMs, promptMs !== undefined);
       // A connection keeps the key that it was opened with. The key file may have a newer one.
       if (reply.$case === 'error' && reply.value.code === BlockErrorCode.DENIED) connection.close();
       return reply;
@@ -269,7 +274,9 @@ export class BlockNodePool {
     });
   }
 
-  #answered(node: Node, tookMs: number): void {
+  #answered(node: Node, tookMs: number, isPrompt: boolean): void {
+    if (isPrompt) node.patience.note(tookMs);
+    else node.patience.noteAtMost(tookMs);
     this.#roundTripMs = Math.min(tookMs, this.#roundTripMs ?? tookMs);
     node.watch.heard();
     node.downUntilMs = 0;
@@ -297,7 +304,7 @@ export class BlockNodePool {
     do {
       await timers.sleep(NODE_DOWN_MS);
       if (this.#closed || !node.stalled) return;
-      alive = await this.#isAlive(node.address);
+      alive = await this.#isAlive(node);
     } while (!alive && timers.nowMs() < untilMs);
     node.stalled = false;
     logger.info({ address: node.address, alive }, 'a block node is tried again');
@@ -307,11 +314,11 @@ export class BlockNodePool {
    * Opens a new connection. On an existing one, the probe would wait behind blocks that are being
    * sent.
    */
-  async #isAlive(address: string): Promise<boolean> {
+  async #isAlive(node: Node): Promise<boolean> {
     try {
       const { connection } = await this.#open(
         this.#c.connector,
-        address,
+        node,
         () => undefined,
         PROBE_HELLO_TIMEOUT_MS,
       );
@@ -326,11 +333,10 @@ export class BlockNodePool {
     let node = this.#nodes.get(address);
     if (node === undefined) {
       const backoff = new Backoff(NODE_BACKOFF, this.#c.random);
-      const watch = new SilenceWatch(this.#c.timers, {
-        probe: () => this.#isAlive(address),
+      const made: Node = new Node(address, backoff, this.#c.timers, {
+        probe: () => this.#isAlive(made),
         onSilent: () => this.#stalled(made),
       });
-      const made = new Node(address, backoff, watch);
       node = made;
       this.#nodes.set(address, node);
     }
@@ -357,7 +363,7 @@ export class BlockNodePool {
     node.connections.delete(lane);
     try {
       const onClose = (): void => this.#onClose(node, lane);
-      const opened = await this.#open(this.#c.connector, node.address, onClose, HELLO_TIMEOUT_MS);
+      const opened = await this.#open(this.#c.connector, node, onClose, HELLO_TIMEOUT_MS);
       node.add(lane, opened);
       this.heardFrom(node.address);
       if (lane === 'control') {
@@ -404,7 +410,7 @@ export class BlockNodePool {
       const onClose = (): void => {
         if (node.connections.get(bulk)?.open === false) node.connections.delete(bulk);
       };
-      const opened = await this.#open(bulk, node.address, onClose, HELLO_TIMEOUT_MS);
+      const opened = await this.#open(bulk, node, onClose, HELLO_TIMEOUT_MS);
       node.add(bulk, opened);
       return opened.connection;
     };
@@ -434,17 +440,19 @@ export class BlockNodePool {
 
   async #open(
     connector: Connector,
-    address: string,
+    { address, patience }: Node,
     onClose: () => void,
     helloTimeoutMs: number,
   ): Promise<Opened> {
     if (address === '') throw new RpcError('unavailable', 'a block node has not reported since the recovery');
     const connection = await connector.connect(address, {
-      connectTimeoutMs: CONNECT_TIMEOUT_MS,
+      connectTimeoutMs: patience.limitMs(CONNECT_TIMEOUT_MS),
       onClose,
     });
     try {
-      const reply = await this.#hello(address, connection, helloTimeoutMs);
+      const sentMs = this.#c.timers.nowMs();
+      const reply = await this.#hello(address, connection, patience.limitMs(helloTimeoutMs));
+      patience.note(this.#c.timers.nowMs() - sentMs);
       if (this.#closed) throw new RpcError('cancelled', 'the connections to block nodes are closed');
       return { connection, ...reply };
     } catch (error) {

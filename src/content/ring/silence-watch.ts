@@ -1,10 +1,11 @@
+import type { Patience } from '../../base/patience.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import { NODE_SILENCE_MS } from './limits.ts';
 
 export interface SilenceHooks {
   /** Whether the node answers on a new connection. Never rejects. */
   readonly probe: () => Promise<boolean>;
-  /** The node has answered nothing for NODE_SILENCE_MS, and the probe failed. */
+  /** The node has answered nothing for NODE_SILENCE_MS or longer, and the probe failed. */
   readonly onSilent: () => void;
 }
 
@@ -14,6 +15,7 @@ export interface SilenceHooks {
  */
 export class SilenceWatch {
   readonly #timers: Timers;
+  readonly #patience: Patience;
   readonly #hooks: SilenceHooks;
   #waiting = 0;
   #heardMs = 0;
@@ -21,8 +23,9 @@ export class SilenceWatch {
   #probing = false;
   #closed = false;
 
-  constructor(timers: Timers, hooks: SilenceHooks) {
+  constructor(timers: Timers, patience: Patience, hooks: SilenceHooks) {
     this.#timers = timers;
+    this.#patience = patience;
     this.#hooks = hooks;
   }
 
@@ -46,14 +49,18 @@ export class SilenceWatch {
     this.#timer?.cancel();
   }
 
+  get #limitMs(): number {
+    return this.#patience.limitMs(NODE_SILENCE_MS);
+  }
+
   /** The timer is not cancelled when the last call ends, because most calls are much shorter. */
   #arm(): void {
     if (this.#closed || this.#probing || this.#timer !== undefined) return;
     const silentMs = this.#timers.nowMs() - this.#heardMs;
-    this.#timer = this.#timers.after(Math.max(1, NODE_SILENCE_MS - silentMs), () => {
+    this.#timer = this.#timers.after(Math.max(1, this.#limitMs - silentMs), () => {
       this.#timer = undefined;
       if (this.#waiting === 0) return;
-      if (this.#timers.nowMs() - this.#heardMs < NODE_SILENCE_MS) this.#arm();
+      if (this.#timers.nowMs() - this.#heardMs < this.#limitMs) this.#arm();
       else void this.#probeNode();
     });
   }

@@ -13,6 +13,8 @@ const LEADER_CHECKS_CONFIRM_MS = 4_000;
 /** Longer than a report lasts, so one stall that all senders have seen is no fault. */
 const TRANSFERS_CONFIRM_MS = 12_000;
 const UNREACHABLE_CONFIRM_MS = 3_000;
+/** The least time that a client allows for a step of a handshake. */
+const HANDSHAKE_MS = 1_000;
 /**
  * If all links begin to lose frames, some servers notice that a second after the others. So a link
  * that passes them must be known from a new report, and for two steps.
@@ -135,7 +137,9 @@ export function reachSigns({ clients, reports }: Observation, policy: HealthPoli
   const counts = new Map<string, { tried: number; failed: number }>();
   for (const peers of clients) {
     for (const [id, unreachable] of new Map(peers.map((peer) => [peer.id, peer.unreachable]))) {
-      if (!reports.has(id)) continue;
+      // A client gives up a handshake with a busy process too.
+      const lagMs = reports.get(id)?.health.lagMs;
+      if (lagMs === undefined || policy.lagRatio * lagMs >= HANDSHAKE_MS) continue;
       const count = getOrInsert(counts, id, () => ({ tried: 0, failed: 0 }));
       count.tried++;
       if (unreachable) count.failed++;

@@ -1,6 +1,11 @@
 import path from 'node:path';
 import { Backoff } from '../../base/backoff.ts';
-import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
+import {
+  BLOCK_NODE_REPORT_MS,
+  GC_GRACE_MS_DEFAULT,
+  GC_PACE_MS_MAX,
+  RECONCILE_INTERVAL_GRACES,
+} from '../../base/limits.ts';
 import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
@@ -32,12 +37,7 @@ const REMOVED_MESSAGE =
   'this block node was removed from the cluster; it serves no blocks until an operator adds it again';
 
 /**
- * Interval of the reports of a block node to the metadata cluster. Each answer has the registry of
- * nodes.
- */
-const REPORT_INTERVAL_MS = 1_000;
-/**
- * The interval doubles from this one after the start, and again after the first answer. Servers
+ * The interval of reports doubles from this one after the start, and again after the first answer. Servers
  * that start together thus learn soon of their leader, and then of each other.
  */
 const FIRST_REPORT_INTERVAL_MS = 50;
@@ -86,7 +86,7 @@ export class BlockRole {
   /** An operator has removed this node, so it serves no blocks. */
   #removed = false;
   #reportTimer: TimerHandle | undefined;
-  readonly #reportPauses = new Backoff({ minMs: FIRST_REPORT_INTERVAL_MS, maxMs: REPORT_INTERVAL_MS });
+  readonly #reportPauses = new Backoff({ minMs: FIRST_REPORT_INTERVAL_MS, maxMs: BLOCK_NODE_REPORT_MS });
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;

@@ -19,6 +19,8 @@ const FAILED_ATTEMPT_MS_MAX = 60_000;
 export interface OpenClient {
   readonly client: Client;
   readonly traffic: () => Traffic;
+  /** Whether the kernel of the server has accepted a connection that is still open. */
+  readonly isAccepted: () => boolean;
   /** Why a call has failed with `error`, in a few words. */
   problem(error: CallStatus): Promise<string>;
   /** Closes the client and all of its sockets. */
@@ -66,6 +68,7 @@ export function openClient(target: string, keys: TlsKeys | undefined = processKe
       }
       return { sentBytes, receivedBytes };
     },
+    isAccepted: () => sockets.size > 0,
     destroy: () => {
       destroyed = true;
       client.close();

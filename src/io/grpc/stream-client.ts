@@ -17,6 +17,7 @@ import { PROGRESS_HEADER } from './codec.ts';
 import type { CallStatus } from './connection-problem.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
+import { HandshakeWatch } from './handshake-watch.ts';
 import { MessageReader } from './message-reader.ts';
 import { CallStream, type MessageStream } from './message-stream.ts';
 import { openCall } from './open-call.ts';
@@ -149,6 +150,7 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
   readonly #request: MessageCodec<Req>;
   readonly #reply: MessageCodec<Res>;
   readonly #timers = new SystemTimers();
+  readonly #handshakes = new HandshakeWatch();
   readonly #keys: TlsKeys | undefined;
 
   constructor(path: string, request: MessageCodec<Req>, reply: MessageCodec<Res>, keys?: TlsKeys) {
@@ -177,7 +179,7 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
       let failed = false;
       const fail = (problem: string | Promise<string>): void => {
         failed = true;
-        clearTimeout(timer);
+        endWatch();
         call.cancel();
         client.destroy();
         Promise.resolve(problem).then(
@@ -187,7 +189,7 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
       };
       const onOpen = (): void => {
         if (failed) return;
-        clearTimeout(timer);
+        endWatch();
         const stream = frameClientCall(call, this.#reply.carriesBlocks) ?? new CallStream(call);
         const opened = { client, call, stream, request: this.#request, reply: this.#reply };
         connection = new StreamConnection(opened, this.#timers, options);
@@ -198,7 +200,8 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
         else if (!failed) fail(client.problem(ended));
       };
       const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
-      const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
+      const onSilent = (): void => fail(`no connection within ${timeoutMs} ms`);
+      const endWatch = this.#handshakes.watch(address, client, timeoutMs, onSilent);
       const call = openCall(client.client, this.#path, { onOpen, onEnd }, headers);
     });
   }

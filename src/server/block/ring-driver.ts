@@ -227,7 +227,7 @@ export class RingDriver {
     const body = { $case: 'findOwners', value: { key: fromHex(key), count } } as const;
     try {
       const reply = await this.#components.pool.call(member.address, body, {
-        silenceMs: RING_CALL_TIMEOUT_MS,
+        promptMs: RING_CALL_TIMEOUT_MS,
       });
       if (reply.$case === 'owners') {
         const { done, owners, nextHop, rangeStart, rangeEnd } = reply.value;
@@ -362,7 +362,7 @@ export class RingDriver {
     try {
       const exchanges = messages.map(({ request }) => chordRequestToWire(request));
       const body = { $case: 'ring', value: { exchanges } } as const;
-      const reply = await pool.call(address, body, { silenceMs: RING_CALL_TIMEOUT_MS });
+      const reply = await pool.call(address, body, { promptMs: RING_CALL_TIMEOUT_MS });
       if (reply.$case === 'ring') replies = reply.value.replies.map(chordReplyFromWire);
       // The node is stopping or belongs to another cluster, so it is no member of this ring.
       else receiversDown(core, messages);

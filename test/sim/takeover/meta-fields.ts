@@ -65,7 +65,7 @@ export const META_FIELDS: Rules = {
   LeaderConnection: {
     same: '#relays',
     volatile: {
-      '#link #pinger #directTimer #search #lastAddress': LINK,
+      '#link #pinger #directTimer #search #lastAddress #patience': LINK,
       '#waiters': CALLS,
       '#closed': ENDING,
       '#changes #relayed': COUNTS,

@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
+import { attemptMs } from '../../../base/patience.ts';
 import type { NotLeader } from '../../../gen/ringfs/v1/meta.ts';
 import type { CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -122,7 +123,8 @@ export class CommitSender {
     const body = { $case: 'commit' as const, value };
     // The call reports no progress for its last bytes, which may wait in the buffers of a slow
     // link. So a large commit gets more time.
-    const silenceMs = CLIENT_CALL_SILENCE_MS + (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;
+    const transferMs = (entry.command.length * 1_000) / SLOW_LINK_BYTES_PER_SECOND;
+    const silenceMs = attemptMs(CLIENT_CALL_SILENCE_MS, entry.sends - 1) + transferMs;
     const { session, sequence, withdrawn } = entry;
     const hasSameNumber = (): boolean => entry.session === session && entry.sequence === sequence;
     link.connection.call(body, { silenceMs }).then(

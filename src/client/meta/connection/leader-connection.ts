@@ -1,4 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
+import { Patience } from '../../../base/patience.ts';
 import type { PeerReport } from '../../../gen/ringfs/v1/health.ts';
 import type {
   ClientCounts,
@@ -74,6 +75,7 @@ export class LeaderConnection {
   readonly #c: SearchComponents;
   readonly #hooks: LeaderHooks;
   readonly #relays: boolean;
+  readonly #patience = new Patience();
   #link: LeaderLink | undefined;
   #pinger: Pinger | undefined;
   #directTimer: TimerHandle | undefined;
@@ -207,6 +209,7 @@ export class LeaderConnection {
       recovered,
     };
     this.#link = link;
+    this.#patience.note(found.receivedMs - found.sentMs);
     this.refusal.end();
     this.#lastAddress = found.address;
     this.#changes++;
@@ -226,7 +229,7 @@ export class LeaderConnection {
   }
 
   #ping(link: LeaderLink): void {
-    this.#pinger = new Pinger(this.#c.timers, link.connection, {
+    this.#pinger = new Pinger(this.#c.timers, link.connection, this.#patience, {
       onReply: (reply, sentMs, receivedMs) => {
         if (reply.members !== undefined) this.servers.setMembers(reply.members.addresses);
         this.rest.afterMs = reply.restAfterMs;
@@ -252,7 +255,8 @@ export class LeaderConnection {
   async #silent(link: LeaderLink): Promise<void> {
     if (this.#hooks.unansweredBytes() >= PING_DELAYING_BYTES_MIN) {
       try {
-        const probe = await this.#c.connector.connect(link.address, { connectTimeoutMs: LEADER_SILENCE_MS });
+        const connectTimeoutMs = this.#patience.limitMs(LEADER_SILENCE_MS);
+        const probe = await this.#c.connector.connect(link.address, { connectTimeoutMs });
         probe.close();
         if (this.#link === link) this.#ping(link);
         return;

@@ -1,11 +1,18 @@
 import { Backoff } from '../../../base/backoff.ts';
 import { ERRNO, errnoName } from '../../../base/errno.ts';
 import { HELLO_TIMEOUT_MS } from '../../../base/limits.ts';
+import { attemptMs } from '../../../base/patience.ts';
 import type { Random } from '../../../base/random.ts';
 import type { HelloReply, MetaReply, MetaRequest, RequestError } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { type BodyOf, type RpcConnection, type RpcConnector, RpcError } from '../../../ports/rpc.ts';
+import {
+  type BodyOf,
+  isUnanswered,
+  type RpcConnection,
+  type RpcConnector,
+  RpcError,
+} from '../../../ports/rpc.ts';
 import {
   CLIENT_BACKOFF,
   FOLLOWERS_ASKED_AFTER_MS,
@@ -75,6 +82,8 @@ export class LeaderSearch {
   #done = false;
   /** Why each server could not be reached at the last attempt. */
   readonly #unreachable = new Map<string, string>();
+  /** Hellos that each server has not answered, since its last answer. */
+  readonly #unanswered = new Map<string, number>();
   /** The last refusal of a hello. */
   #refused: string | undefined;
   /** The server that has passed `#proveRelease`. */
@@ -191,9 +200,13 @@ export class LeaderSearch {
     if (relay) this.#relayAsked = true;
     const hello = session.hello(relay);
     let reply: MetaPush;
+    const unanswered = this.#unanswered.get(address) ?? 0;
     try {
-      reply = await connection.call({ $case: 'hello', value: hello }, { silenceMs: HELLO_TIMEOUT_MS });
+      const silenceMs = attemptMs(HELLO_TIMEOUT_MS, unanswered);
+      reply = await connection.call({ $case: 'hello', value: hello }, { silenceMs });
+      this.#unanswered.delete(address);
     } catch (error) {
+      if (isUnanswered(error)) this.#unanswered.set(address, unanswered + 1);
       logger.debug({ err: error, address }, 'a metadata server does not answer');
       connection.close();
       return 'failed';

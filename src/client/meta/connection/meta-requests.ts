@@ -1,9 +1,10 @@
 import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
+import { attemptMs } from '../../../base/patience.ts';
 import type { Random } from '../../../base/random.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { type BodyOf, RpcError, UnknownRequest, type ValuesOf } from '../../../ports/rpc.ts';
+import { type BodyOf, isUnanswered, RpcError, UnknownRequest, type ValuesOf } from '../../../ports/rpc.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF, CLIENT_CALL_SILENCE_MS } from '../../limits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
@@ -58,13 +59,14 @@ export class MetaRequests {
     // Monitors ask for these all the time.
     if (question !== 'statFs' && question !== 'topology') this.#c.leader.wake();
     let cause: unknown;
+    let unanswered = 0;
     // The loop ends at the deadline, which is checked after each failure.
     for (;;) {
       const link = this.#c.leader.link ?? (await this.#c.leader.ready(deadline));
       const token = this.#c.cacheToken();
       this.sent++;
       try {
-        const reply = await this.#call(link, body, deadline);
+        const reply = await this.#call(link, body, deadline, unanswered);
         if (reply.$case === question && link.hello.relayedTo !== undefined) this.relayed++;
         if (reply.$case === question) return { value: reply.value as ValuesOf<MetaReply>[Q], token };
         cause = this.#refused(link, body, reply);
@@ -72,6 +74,7 @@ export class MetaRequests {
         if (deadline.signal?.aborted) throw deadline.interrupted();
         if (!isRetryable(error)) throw error;
         cause = error;
+        if (isUnanswered(error)) unanswered++;
         if (error.code === 'unavailable') this.#c.leader.lost(link, error.message);
       }
       this.retries++;
@@ -82,11 +85,16 @@ export class MetaRequests {
     }
   }
 
-  async #call(link: LeaderLink, body: RequestBody, deadline: Deadline): Promise<ReplyBody> {
+  async #call(
+    link: LeaderLink,
+    body: RequestBody,
+    deadline: Deadline,
+    unanswered: number,
+  ): Promise<ReplyBody> {
     this.inFlight++;
     try {
       const { numbers } = this.#c;
-      const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
+      const options = deadline.callOptions(attemptMs(CLIENT_CALL_SILENCE_MS, unanswered));
       return numbers.toLocal(await link.connection.call(numbers.toCluster(body), options));
     } catch (error) {
       if (error instanceof UnknownRequest) throw unknownRequestError();

@@ -1,5 +1,6 @@
 import { ERRNO } from '../../../base/errno.ts';
 import { RESTING_PING_INTERVAL_MS } from '../../../base/limits.ts';
+import { PATIENCE_MS_MAX, type Patience } from '../../../base/patience.ts';
 import type { PeerReport } from '../../../gen/ringfs/v1/health.ts';
 import type { ClientCounts, NotLeader, PingReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
@@ -24,6 +25,7 @@ export interface PingHooks {
 export class Pinger {
   readonly #timers: Timers;
   readonly #connection: MetaConnection;
+  readonly #patience: Patience;
   readonly #hooks: PingHooks;
   /**
    * Pings without an answer, in the order of sending. `heardMs` is the time of sending, or of the
@@ -36,9 +38,10 @@ export class Pinger {
   #restedMs: number | undefined;
   #stopped = false;
 
-  constructor(timers: Timers, connection: MetaConnection, hooks: PingHooks) {
+  constructor(timers: Timers, connection: MetaConnection, patience: Patience, hooks: PingHooks) {
     this.#timers = timers;
     this.#connection = connection;
+    this.#patience = patience;
     this.#hooks = hooks;
     this.#lastTickMs = timers.nowMs();
   }
@@ -65,7 +68,8 @@ export class Pinger {
     const stalled = now - this.#lastTickMs > 2 * SESSION_PING_INTERVAL_MS;
     this.#lastTickMs = now;
     const [oldest] = this.#unanswered;
-    if (!stalled && oldest !== undefined && now - oldest.heardMs >= LEADER_SILENCE_MS) {
+    const limitMs = this.#patience.limitMs(LEADER_SILENCE_MS);
+    if (!stalled && oldest !== undefined && now - oldest.heardMs >= limitMs) {
       this.stop();
       this.#hooks.onSilent();
       return;
@@ -90,11 +94,12 @@ export class Pinger {
           $case: 'ping',
           value: { counts: this.#hooks.counts(), peers: this.#hooks.peers(), resting: rests || undefined },
         },
-        { silenceMs: 2 * LEADER_SILENCE_MS, onProgress },
+        { silenceMs: 2 * PATIENCE_MS_MAX, onProgress },
       )
       .then(
         (reply) => {
           this.#unanswered.delete(ping);
+          this.#patience.note(this.#timers.nowMs() - sentMs);
           if (this.#stopped) return;
           if (reply.$case === 'ping') this.#hooks.onReply(reply.value, sentMs, this.#timers.nowMs());
           else if (reply.$case === 'notLeader') this.#hooks.onNotLeader(reply.value);

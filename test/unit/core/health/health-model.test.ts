@@ -72,6 +72,16 @@ describe('the model of health', () => {
     });
   }
 
+  it('calls a server unreachable only if its event loop is prompt', () => {
+    const clients = [1, 2].map(() => [{ ...peer('s1'), unreachable: true }]);
+    const faultsWith = (lagMs: number) => {
+      const model = new HealthModel();
+      run(model, 0, 20, { clients, lagMs: { s1: lagMs } });
+      return model.findings(20_000).length;
+    };
+    assert.deepEqual([faultsWith(5), faultsWith(300)], [1, 0]);
+  });
+
   it('goes around the blocks of a leader at once, if they are on its hung disk', () => {
     const model = new HealthModel();
     run(model, 0, 0, { disks: { s1: { waitingMs: 2_000, path: '/data' } } });

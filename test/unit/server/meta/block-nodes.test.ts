@@ -35,6 +35,16 @@ async function setUp() {
 }
 
 describe('block node registry', () => {
+  it('waits longer for a node whose reports have been late, until they are prompt again', async () => {
+    const { observer, timers } = await setUp();
+    const livesThroughStall = async (pauseMs: number) => {
+      for (let i = 0; i < 30; i++) await timers.advance(pauseMs).then(() => report(observer, node('n1')));
+      await timers.advance(2 * BLOCK_NODE_ALIVE_MS);
+      return (await report(observer, node('n2'))).nodes[0]?.alive;
+    };
+    assert.deepEqual([await livesThroughStall(1_600), await livesThroughStall(1_000)], [true, false]);
+  });
+
   it('registers a new node and answers with the states of all nodes', async () => {
     const { observer, registered } = await setUp();
     await report(observer, node('n1'));

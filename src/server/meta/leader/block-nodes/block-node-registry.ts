@@ -1,10 +1,12 @@
 import { FsError } from '../../../../base/errno.ts';
 import {
+  BLOCK_NODE_REPORT_MS,
   BLOCK_NODES_MAX,
   SMALL_RING_NODES_MAX,
   VIRTUAL_NODES_MAX,
   VIRTUAL_NODES_OF_ALL_MAX,
 } from '../../../../base/limits.ts';
+import { Patience } from '../../../../base/patience.ts';
 import {
   availableBytes,
   decidedRow,
@@ -61,6 +63,8 @@ export interface ReportDetails {
 interface Report extends ReportDetails {
   readonly info: BlockNodeInfo;
   readonly demand: WriteDemand;
+  /** Follows the lateness of the reports since the start of the node. */
+  readonly patience: Patience;
   readonly atMs: number;
 }
 
@@ -102,9 +106,13 @@ export class BlockNodeRegistry {
     const row = rows.get(info.id);
     if (row?.node.virtualNodes !== info.virtualNodes) checkRoom(rows, info);
     const atMs = this.#c.timers.nowMs();
-    const demand = this.#reports.get(info.id)?.demand ?? new WriteDemand();
+    const last = this.#reports.get(info.id);
+    const demand = last?.demand ?? new WriteDemand();
     demand.note({ usedBytes: info.usedBytes, refusedPuts: details.refusedPuts }, atMs);
-    this.#reports.set(info.id, { info, ...details, demand, atMs });
+    const isSameStart = last !== undefined && last.startId === details.startId;
+    const patience = isSameStart ? last.patience : new Patience();
+    if (isSameStart) patience.note(Math.max(0, atMs - last.atMs - BLOCK_NODE_REPORT_MS));
+    this.#reports.set(info.id, { info, ...details, demand, patience, atMs });
     if (row !== undefined && !mustRewrite(row.node, info)) return false;
     await this.#register(rows, info);
     return row === undefined;
@@ -187,7 +195,7 @@ export class BlockNodeRegistry {
   }
 
   #isAlive(report: Report | undefined, nowMs = this.#c.timers.nowMs()): boolean {
-    return report !== undefined && nowMs - report.atMs <= BLOCK_NODE_ALIVE_MS;
+    return report !== undefined && nowMs - report.atMs <= report.patience.limitMs(BLOCK_NODE_ALIVE_MS);
   }
 
   /**
