@@ -11,7 +11,9 @@ import type { ClusterFlags } from './discovery/find-servers.ts';
 import { modeName, type NodeMode } from './health/server-report.ts';
 
 const LOOK_TIMEOUT_MS = 3_000;
-/** Long, because the leader asks all other nodes about all blocks of a node that is removed. */
+/** The leader tells the progress of a removal at this interval. */
+const PROGRESS_MS = 1_000;
+/** Long, because a leader of release 0.4.0 answers only when it has checked all blocks. */
 const CHANGE_TIMEOUT_MS = 600_000;
 
 export interface NodeReport {
@@ -35,7 +37,12 @@ export type ManageCall = (
 ) => Promise<BlockNodesReply>;
 
 const askServer: ManageCall = (address, change, timeoutMs, dryRun) =>
-  callAdmin(address, 'manageBlockNodes', dryRun ? { trial: change } : { change }, timeoutMs);
+  callAdmin(
+    address,
+    'manageBlockNodes',
+    { [dryRun ? 'trial' : 'change']: change, waitMs: PROGRESS_MS },
+    timeoutMs,
+  );
 
 /** Administration of block nodes through the metadata leader. Throws CliError. */
 export class NodeClient {
@@ -51,8 +58,18 @@ export class NodeClient {
     return this.#manage(undefined, LOOK_TIMEOUT_MS);
   }
 
-  change(change: ChangeBlockNode, dryRun = false): Promise<BlockNodes> {
-    return this.#manage(change, CHANGE_TIMEOUT_MS, dryRun);
+  /** A removal waits for as long as its check of all blocks makes progress, and shows that. */
+  async change(change: ChangeBlockNode, dryRun = false): Promise<BlockNodes> {
+    using bar = new ProgressBar();
+    // A check that begins anew at the same leader is no progress, until it gets further.
+    let most = { leader: '', part: 0 };
+    return await this.#manage(change, CHANGE_TIMEOUT_MS, dryRun, (part, leader) => {
+      if (part > most.part || leader !== most.leader) {
+        this.#client.progressed();
+        most = { leader, part };
+      }
+      bar.show(Math.floor(1_000 * part), 1_000, `checking the copies of all blocks without ${change.id}`);
+    });
   }
 
   /**
@@ -78,7 +95,12 @@ export class NodeClient {
     }
   }
 
-  #manage(change: ChangeBlockNode | undefined, timeoutMs: number, dryRun = false): Promise<BlockNodes> {
+  #manage(
+    change: ChangeBlockNode | undefined,
+    timeoutMs: number,
+    dryRun = false,
+    onChecked?: (part: number, leader: string) => void,
+  ): Promise<BlockNodes> {
     return this.#client.ask(async (address) => {
       const { result } = await this.#call(address, change, timeoutMs, dryRun);
       switch (result?.$case) {
@@ -88,6 +110,9 @@ export class NodeClient {
           throw new CliError(result.value.reason, result.value.hint);
         case 'retry':
           return { retry: result.value };
+        case 'checked':
+          onChecked?.(result.value, address);
+          return { retry: 'the leader goes on checking the blocks; repeat the command for its result' };
         case 'notLeader':
           return { retry: 'the leader has changed' };
         case undefined:

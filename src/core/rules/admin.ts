@@ -90,6 +90,7 @@ const nodeChange: Rule<BlockNodesRequest['change']> = optional(
 export const blockNodesRequest: Rule<BlockNodesRequest> = message({
   change: nodeChange,
   trial: nodeChange,
+  waitMs: optional(between(0, 60_000)),
 });
 
 const anId = textUpTo(64);

@@ -29,9 +29,9 @@ import type {
 } from '../../gen/ringfs/v1/meta.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
 import { listSessions } from './admin/list-sessions.ts';
-import { manageBlockNodes } from './admin/manage-block-nodes.ts';
 import { manageClients } from './admin/manage-clients.ts';
 import { tierStatuses } from './admin/manage-tiers.ts';
+import { NodeChanges } from './admin/node-changes.ts';
 import { raiseLevel } from './admin/raise-level.ts';
 import { readPoint } from './handlers/read-point.ts';
 import { CoherenceCounters } from './leader/coherence/counters.ts';
@@ -82,6 +82,7 @@ export class MetaServer {
   readonly #options: MetaServerOptions;
   readonly #streams = new Set<ClientStream>();
   readonly #context: ServerContext;
+  readonly #nodeChanges: NodeChanges;
   readonly #counters: RequestCounters = { requests: 0, failed: 0, notLeader: 0, overloaded: 0 };
   readonly #requests = new RequestStats();
   readonly unleased: UnleasedReads;
@@ -95,6 +96,7 @@ export class MetaServer {
     this.#c = components;
     this.#options = options;
     const { replica, timers } = components;
+    this.#nodeChanges = new NodeChanges(timers);
     const unleased = new UnleasedReads({
       replica,
       timers,
@@ -287,7 +289,7 @@ export class MetaServer {
       const { registry, signal } = this.#leading().lead;
       const cluster = await readCluster(replica.state);
       if (hasCopies === undefined || cluster === undefined) throw new NotLeaderError(replica.leader());
-      return await manageBlockNodes(
+      return await this.#nodeChanges.manage(
         { replica, registry, hasCopies, replicas: cluster.replicas, signal },
         request,
       );

@@ -63,6 +63,13 @@ const failure = (pattern: RegExp) => (error: unknown) =>
 const change = { id: 's4', mode: BlockNodeMode.DRAINING, force: false };
 
 describe('a client of the registry of block nodes', () => {
+  it('waits beyond its timeout for a check that makes progress, and not for one that stands still', async () => {
+    const checked = (value: number): Result => ({ $case: 'checked', value });
+    const steps = Array.from({ length: 100 }, (_, step) => checked(step / 100));
+    assert.equal((await client(1_000, ...steps, answer(state('s4'))).client.change(change)).nodes.length, 1);
+    await assert.rejects(client(1_000, checked(0.5)).client.change(change), failure(/goes on checking/));
+  });
+
   it('repeats a request after a lost connection, a change of the leader, and a temporary refusal', async () => {
     const { client: nodes, asked } = client(
       10_000,

@@ -536,7 +536,11 @@ export interface BlockNodesRequest {
     | ChangeBlockNode
     | undefined;
   /** A change that is only checked. It is no flag, because a leader of version 0.2 would ignore that. */
-  trial?: ChangeBlockNode | undefined;
+  trial?:
+    | ChangeBlockNode
+    | undefined;
+  /** The leader answers after this time, even if it still checks blocks. Absent: it answers at the end. */
+  waitMs?: number | undefined;
 }
 
 export interface ChangeBlockNode {
@@ -556,6 +560,9 @@ export interface BlockNodesReply {
     | //
     /** the reason why the request can succeed later */
     { $case: "retry"; value: string }
+    | //
+    /** the part of all blocks, from 0 to 1; an equal request waits for the rest */
+    { $case: "checked"; value: number }
     | undefined;
 }
 
@@ -4248,7 +4255,7 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
 };
 
 function createBaseBlockNodesRequest(): BlockNodesRequest {
-  return { change: undefined, trial: undefined };
+  return { change: undefined, trial: undefined, waitMs: undefined };
 }
 
 export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
@@ -4258,6 +4265,9 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
     }
     if (message.trial !== undefined) {
       ChangeBlockNode.encode(message.trial, writer.uint32(18).fork()).join();
+    }
+    if (message.waitMs !== undefined) {
+      writer.uint32(24).uint32(message.waitMs);
     }
     return writer;
   },
@@ -4289,6 +4299,14 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
             }
 
             message.trial = ChangeBlockNode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
             continue;
           }
         }
@@ -4391,6 +4409,9 @@ export const BlockNodesReply: MessageFns<BlockNodesReply> = {
       case "retry":
         writer.uint32(34).string(message.result.value);
         break;
+      case "checked":
+        writer.uint32(41).double(message.result.value);
+        break;
     }
     return writer;
   },
@@ -4438,6 +4459,14 @@ export const BlockNodesReply: MessageFns<BlockNodesReply> = {
             }
 
             message.result = { $case: "retry", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.result = { $case: "checked", value: reader.double() };
             continue;
           }
         }

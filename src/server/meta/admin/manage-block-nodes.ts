@@ -21,12 +21,14 @@ export interface ManageBlockNodesComponents {
   /** Number of copies that each block should have. */
   readonly replicas: number;
   readonly signal: AbortSignal;
+  /** Gets the part of all blocks that a removal has checked. */
+  readonly onChecked?: (part: number) => void;
 }
 
 type Result = NonNullable<BlockNodesReply['result']>;
 
 /** The change is refused. The operator sees the reason and the hint. */
-class Refusal extends Error {
+export class Refusal extends Error {
   override readonly name = 'Refusal';
   readonly hint: string;
   constructor(reason: string, hint: string) {
@@ -52,6 +54,7 @@ export async function manageBlockNodes(
   try {
     const asked = change ?? trial;
     const cost = asked && (await checkChange(components, asked));
+    components.signal.throwIfAborted();
     if (change !== undefined) await registry.setMode(change.id, change.mode);
     const nodes = await registry.states();
     return { $case: 'nodes', value: { nodes, replicas, cost } };
@@ -169,13 +172,21 @@ async function checkRemoval(
 }
 
 async function costOf(
-  { replica, hasCopies, replicas, signal }: ManageBlockNodesComponents,
+  { replica, registry, hasCopies, replicas, signal, onChecked }: ManageBlockNodesComponents,
   others: readonly BlockNodeState[],
 ): Promise<RemovalCost> {
   await replica.readBarrier();
   const living = others.filter((other) => other.alive);
   try {
-    return await removalCost({ state: replica.state, hasCopies }, living, replicas, signal);
+    const cost = await removalCost({ state: replica.state, hasCopies, onChecked }, living, replicas, signal);
+    // The check can take long, and only the copies of nodes that have run all that time count.
+    const now = new Map((await registry.states()).map((node) => [node.info?.id, node]));
+    const changed = living.find(({ info, startId, mode }) => {
+      const node = now.get(info?.id);
+      return node?.alive !== true || node.startId !== startId || node.mode !== mode;
+    });
+    if (changed !== undefined) throw new Error(`${changed.info?.id} has stopped or changed meanwhile`);
+    return cost;
   } catch (error) {
     if (isTransient(error) || signal.aborted) throw signal.aborted ? signal.reason : error;
     throw new RetryLater(

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { deferred } from '../../../../src/base/async.ts';
 import { toHex } from '../../../../src/base/bytes.ts';
 import { listBlockNodes } from '../../../../src/core/namespace/read.ts';
 import type { BlockNodesReply, RemovalCost } from '../../../../src/gen/ringfs/v1/admin.ts';
@@ -28,6 +29,9 @@ class Nodes {
   readonly copies = new Map<string, Set<string>>();
   readonly silent = new Set<string>();
   readonly fixture: MetaServerFixture;
+  /** The nodes answer about their copies after it. */
+  hold: Promise<void> | undefined;
+  asked = 0;
   #observer: StubMetaClient | undefined;
 
   constructor() {
@@ -35,6 +39,8 @@ class Nodes {
       {},
       {
         hasCopies: async (address, ids) => {
+          this.asked++;
+          await this.hold;
           if (this.silent.has(address)) throw new Error(`${address}: refused`);
           const held = this.copies.get(address.slice(0, 2));
           return ids.map((id) => held?.has(toHex(id)) === true);
@@ -103,6 +109,51 @@ class Nodes {
     return result.value.cost;
   }
 }
+
+describe('a removal whose check takes long', () => {
+  /** The first call for the removal of n3 has ended, and the other nodes have not answered yet. */
+  async function scene() {
+    const nodes = await Nodes.start('n1', 'n2', 'n3');
+    const ids = await nodes.writeBlocks();
+    for (const name of ['n1', 'n2']) nodes.copies.set(name, new Set(ids));
+    const held = deferred();
+    nodes.hold = held.promise;
+    const { server, timers } = nodes.fixture;
+    const ask = async (kind: 'change' | 'trial' = 'change') => {
+      const request = { [kind]: { id: 'n3', mode: REMOVED, force: true }, waitMs: 100 };
+      return (await timers.resolve(server.blockNodes(request))).result?.$case;
+    };
+    const modeAtEnd = async () => {
+      held.resolve();
+      await timers.advance(100);
+      return (await nodes.report('n1')).find(({ info }) => info?.id === 'n3')?.mode;
+    };
+    assert.equal(await ask(), 'checked');
+    return { nodes, ask, modeAtEnd };
+  }
+
+  it('goes on between the calls, checks each block once, and keeps its result for the next call', async () => {
+    const { nodes, ask, modeAtEnd } = await scene();
+    assert.equal(await ask(), 'checked');
+    assert.equal(await modeAtEnd(), REMOVED);
+    assert.equal(await ask(), 'nodes');
+    assert.equal(nodes.asked, 2);
+  });
+
+  it('ends without effect after another change of the node, but not after a trial', async () => {
+    const [cancelled, tried] = [await scene(), await scene()];
+    await cancelled.nodes.done('n3', UNSPECIFIED);
+    assert.equal(await tried.ask('trial'), 'checked');
+    assert.deepEqual([await cancelled.modeAtEnd(), await tried.modeAtEnd()], [UNSPECIFIED, REMOVED]);
+  });
+
+  it('does not count the copies of a node that has restarted meanwhile', async () => {
+    const { nodes, ask, modeAtEnd } = await scene();
+    await nodes.report('n2', { startId: 7 });
+    assert.equal(await modeAtEnd(), UNSPECIFIED);
+    assert.deepEqual([await ask(), await ask()], ['retry', 'nodes']);
+  });
+});
 
 describe('draining, removing and re-adding block nodes', () => {
   it('stores the mode in the row, where it survives reports and changes of leader, and informs all nodes', async () => {

@@ -19,6 +19,8 @@ export type HasCopies = (
 export interface RemovalCostComponents {
   readonly state: RowSource;
   readonly hasCopies: HasCopies;
+  /** Gets the part of all blocks that is checked. */
+  readonly onChecked?: ((part: number) => void) | undefined;
 }
 
 const PAGE_BLOCKS = Math.min(4096, BLOCK_IDS_PER_CALL_MAX);
@@ -28,7 +30,7 @@ const PAGE_BLOCKS = Math.min(4096, BLOCK_IDS_PER_CALL_MAX);
  * were left. Throws if one does not answer, or if `signal` is aborted.
  */
 export async function removalCost(
-  { state, hasCopies }: RemovalCostComponents,
+  { state, hasCopies, onChecked }: RemovalCostComponents,
   others: readonly BlockNodeState[],
   replicas: number,
   signal: AbortSignal,
@@ -54,6 +56,8 @@ export async function removalCost(
       cost[isLost ? 'lostBlocks' : 'thinBlocks']++;
       cost[isLost ? 'lostBytes' : 'thinBytes'] += length;
     }
+    // The blocks come in the order of their identifiers, which are hashes.
+    onChecked?.(last.subarray(0, 4).reduceRight((part, byte) => (part + byte) / 256, 0));
     signal.throwIfAborted();
   }
 }
