@@ -4,6 +4,7 @@
  *
  *     npm run rig -- [--list] [--docker|--netns] [--json FILE] [scenario...]
  *     npm run rig -- chaos --minutes N --seed S [--picture FILE]
+ *     npm run rig -- soak --minutes N
  *
  * Without names all scenarios run. Exit status 1: acknowledged data was lost, or an answer was
  * wrong. Exit status 2: the rig could not be built, or a scenario could not be completed.
@@ -24,6 +25,7 @@ import { type Report, type RunOptions, runScenario } from './run-scenario.ts';
 import type { Scenario, TimelineEntry } from './scenario.ts';
 import { SCENARIOS } from './scenarios/all.ts';
 import { DAMAGED_FILES, damagedFiles } from './scenarios/damaged-files.ts';
+import { soak } from './soak.ts';
 
 interface Flags {
   readonly list?: boolean;
@@ -40,6 +42,8 @@ interface Flags {
 
 const CHAOS = 'chaos';
 const CHAOS_MINUTES_DEFAULT = 10;
+const SOAK = 'soak';
+const SOAK_MINUTES_DEFAULT = 60;
 /** The shell's convention: 128 plus the number of SIGINT. */
 const INTERRUPTED = 130;
 
@@ -55,6 +59,7 @@ function chosen(
   const all = SCENARIOS.filter(fits).map(({ name }) => name);
   return (names.length === 0 ? all : names).map((name) => {
     if (name === CHAOS) return chaos(minutes ?? CHAOS_MINUTES_DEFAULT, seed, form);
+    if (name === SOAK) return soak(minutes ?? SOAK_MINUTES_DEFAULT);
     const scenario = SCENARIOS.find((one) => one.name === name);
     if (scenario === undefined) {
       throw new RigError(`there is no scenario ${name}; see: npm run rig -- --list`);
@@ -117,6 +122,7 @@ function list(): void {
   for (const { name, summary } of SCENARIOS) process.stdout.write(`${name.padEnd(21)} ${summary}\n`);
   const summary = 'a random mixture of the scenarios for --minutes N; equal seeds (--seed S) give equal runs';
   process.stdout.write(`${CHAOS.padEnd(21)} ${summary}\n`);
+  process.stdout.write(`${SOAK.padEnd(21)} ${soak(SOAK_MINUTES_DEFAULT).summary}\n`);
 }
 
 async function opener(form: Rig['form']): Promise<RunOptions['open']> {
@@ -189,7 +195,7 @@ const program = new Command('rig')
   .option('--seed <number>', 'determines the machines that are hit, and the steps of chaos (default: random)')
   .option(
     '--minutes <number>',
-    `duration of ${CHAOS} (default: ${CHAOS_MINUTES_DEFAULT}), and limit of ${DAMAGED_FILES}`,
+    `duration of ${CHAOS} (default: ${CHAOS_MINUTES_DEFAULT}) and of ${SOAK} (${SOAK_MINUTES_DEFAULT}), and limit of ${DAMAGED_FILES}`,
   )
   .option('--only <pattern>', `the trials of ${DAMAGED_FILES} to run, such as 'wal.* stopped'`)
   .option('--json <file>', 'write the reports to this file')

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../src/text/settings.ts';
+import type { Access } from '../bench/interfaces/row.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { useOwnSettings } from '../support/sandbox/sandbox.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
@@ -13,9 +14,11 @@ import { type ClusterSpec, hasHardware, type Machine, machinesOf, PORT } from '.
 import { sh, until } from './commands.ts';
 import type { Link } from './faults/link.ts';
 import { LoopDisk } from './faults/loop-disk.ts';
+import { accessTo, gatewayArgs } from './gateway.ts';
 import { type ClusterStatus, StatusWatcher } from './status-watcher.ts';
 import { STORE_ENVIRONMENT, STORE_PORT, storeArgs } from './store.ts';
 
+const INTERFACE_WORKER = path.join(import.meta.dirname, 'workers/interfaces.js');
 const LEADER_TIMEOUT_MS = 120_000;
 const MOUNT_TIMEOUT_MS = 120_000;
 const LOG_TAIL_CHARS = 4_000;
@@ -43,6 +46,8 @@ export class Rig {
   readonly #disks = new Map<string, LoopDisk>();
   /** The spare machine that is an S3 store. */
   #store: string | undefined;
+  /** The spare machine that is a gateway. */
+  #gateway: string | undefined;
   #watcher: StatusWatcher | undefined;
   #closing: Promise<void> | undefined;
 
@@ -126,7 +131,15 @@ export class Rig {
   }
 
   #addressAt(name: string, port: number): string {
-    return `${this.#backend.subnet}${this.#machine(name).host}:${port}`;
+    return `${this.#hostOf(name)}:${port}`;
+  }
+
+  #hostOf(name: string): string {
+    return `${this.#backend.subnet}${this.#machine(name).host}`;
+  }
+
+  get #metaAddresses(): string {
+    return this.metas.map((server) => this.address(server)).join();
   }
 
   /** The next start of the server is at another port. --peers keeps the old one. */
@@ -183,14 +196,12 @@ export class Rig {
   #argsOf(machine: Machine): string[] {
     const { name, kind } = machine;
     if (kind === 'mount') {
-      const addresses = this.metas.map((server) => this.address(server)).join();
       const options = 'driver=devfuse,nosharecache,async,timeout=60';
-      return ['mount', addresses, this.#backend.directory(machine), '--foreground', '-o', options];
+      return ['mount', this.#metaAddresses, this.#backend.directory(machine), '--foreground', '-o', options];
     }
-    if (name === this.#store) {
-      const data = { here: this.dataOf(name), inside: this.#backend.inside(machine, 'data') };
-      return storeArgs(name, this.address(name), data);
-    }
+    const data = { here: this.dataOf(name), inside: this.#backend.inside(machine, 'data') };
+    if (name === this.#store) return storeArgs(name, this.address(name), data);
+    if (name === this.#gateway) return gatewayArgs(this.#hostOf(name), this.#metaAddresses, data);
     const metas = this.#named('meta');
     const joins = this.#roles.has(name);
     const contacts = this.#servers.filter((server) => server !== name).map((server) => this.address(server));
@@ -286,6 +297,17 @@ export class Rig {
       this.operate([node], 'mkdir', '-p', `/${bucket}`).then(() => true),
     );
     return `http://${this.#addressAt(node, STORE_PORT)}`;
+  }
+
+  /** Starts a spare machine as a gateway. Returns how the operator's machine reaches all interfaces. */
+  async startGateway(node: string): Promise<Access> {
+    this.#gateway = node;
+    await this.start(node);
+    await until('the gateway serves', LEADER_TIMEOUT_MS, async () =>
+      (await this.log(node)).includes('ready: '),
+    );
+    const token = await this.operate(this.metas, 'client', 'add', 'rig', '--token', '--root');
+    return accessTo(this.#hostOf(node), this.#metaAddresses, this.#keyFile, token.trim());
   }
 
   /** Removes the server from the list of expected members. */
@@ -395,6 +417,11 @@ export class Rig {
   /** Runs a worker (workers/main.ts) on the machine of a mount, in the mounted directory. */
   worker(mount: string, args: readonly string[]): ChildProcess {
     return this.#backend.worker(this.#machine(mount), args);
+  }
+
+  /** Runs the writer of workers/interfaces.ts on the operator's machine. */
+  interfaceWorker(name: string, access: Access): ChildProcess {
+    return this.#backend.operator([INTERFACE_WORKER, name, JSON.stringify(access)]);
   }
 
   async log(node: string): Promise<string> {

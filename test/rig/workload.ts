@@ -1,6 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import type { Access } from '../bench/interfaces/row.ts';
 import { checkLinearizable } from '../support/oracles/linearizability.ts';
 import { historyOf, nameModel } from './name-model.ts';
 import type { Rig } from './rig.ts';
@@ -102,6 +103,18 @@ export class Workload {
     return workload;
   }
 
+  /** Adds a writer that uses the other interfaces. The readers of all mounts check its files. */
+  useInterfaces(access: Access): void {
+    const worker = this.#follow(
+      'operator',
+      'interface-writer',
+      this.#rig.interfaceWorker('interfaces', access),
+    );
+    worker.process.once('close', (code) => {
+      if (code !== 0) this.#wrong.push('the writer through all interfaces has failed');
+    });
+  }
+
   /** How often the programs of `mount` have incremented the counter. */
   incrementsOn(mount: string): number {
     return this.#increments.get(mount) ?? 0;
@@ -162,7 +175,10 @@ export class Workload {
 
   #begin(mount: string, kind: string): Worker {
     // Each worker needs a new name, because it begins to count at 0.
-    const child = this.#rig.worker(mount, [kind, `${kind}-${mount}-${this.#begun++}`]);
+    return this.#follow(mount, kind, this.#rig.worker(mount, [kind, `${kind}-${mount}-${this.#begun++}`]));
+  }
+
+  #follow(mount: string, kind: string, child: ChildProcess): Worker {
     const ended = once(child, 'close');
     const worker: Worker = { mount, kind, process: child, ended, underWay: undefined, done: false };
     child.once('close', () => this.#onEnd(worker));

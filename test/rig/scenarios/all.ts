@@ -22,6 +22,7 @@ import { loseMetaVolume } from './lose-meta-volume.ts';
 import { newAddresses } from './new-addresses.ts';
 import { oldDiskImage } from './old-disk-image.ts';
 import { oneWayPartition } from './one-way-partition.ts';
+import { overload } from './overload.ts';
 import { partitionLeader } from './partition-leader.ts';
 import { partitionMount } from './partition-mount.ts';
 import { partitionRing } from './partition-ring.ts';
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   partitionRing,
   pauseLeader,
   slowNode,
+  overload,
   fullDisk,
   fullMetadata,
   corruptVolume,
