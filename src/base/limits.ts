@@ -200,22 +200,18 @@ export const CLIENTS_MAX = 1_000;
 export const DIRECTORY_WALK_MAX = 4096;
 
 // Block nodes -------------------------------------------------------------------------------------
+/** An attempt to connect to a block node ends after this time. */
+export const BLOCK_CONNECT_TIMEOUT_MS = 1_000;
 /** Identifiers in one HasBlocks or ListBlocks. */
 export const BLOCK_IDS_PER_CALL_MAX = 8192;
 /** Identifiers in one LocateBlocks. Any client may send it, so it must be short work. */
 export const LOCATE_BLOCKS_PER_CALL_MAX = 256;
 
 // Scrubbing ---------------------------------------------------------------------------------------
-/** Rate at which a node reads its blocks again: a small part of what disk and core can do. */
-export const SCRUB_BYTES_PER_SECOND_DEFAULT = 8 * MIB;
-/** Bytes that repair sends while clients are served: a small part of what a disk can do. */
-export const REPAIR_BYTES_PER_SECOND_DEFAULT = 16 * MIB;
 /** Fragments of a node that has been away for this long are rebuilt. */
 export const REBUILD_DELAY_MS_DEFAULT = 900_000;
 /** Identifiers in one VerifyBlocks. Each block is read and hashed before the answer. */
 export const VERIFY_BLOCKS_PER_CALL_MAX = 512;
-/** Pause between two passes over all blocks. */
-export const SCRUB_INTERVAL_MS_DEFAULT = 3_600_000;
 
 // fsck --------------------------------------------------------------------------------------------
 /** Reported contradictions in the metadata. One lost row can cause millions. */

@@ -1,4 +1,6 @@
 import type { BlockId } from '../base/ids.ts';
+import type { DiskCursor, JobStatus } from '../gen/ringfs/v1/block.ts';
+import type { JobPositions } from './long-job.ts';
 
 export type BlockStoreErrorCode = 'corrupt' | 'no-space' | 'io' | 'closed';
 
@@ -23,7 +25,12 @@ export interface BlockStoreStats {
   readonly fileBytes: number;
   /** Bytes in these files that belong to deleted or replaced blocks. */
   readonly deadBytes: number;
+  /** The dead bytes that compaction frees before a put is refused. */
+  readonly reclaimableBytes?: number;
+  /** Undefined unless segments are being rewritten. */
+  readonly compaction?: JobStatus | undefined;
   readonly capacityBytes: number;
+  /** Room for puts now, without `reclaimableBytes`. */
   readonly availableBytes: number;
   /** Room for blocks on the disk, whatever the capacity. Undefined: the store has no disk. */
   readonly diskAvailableBytes?: number;
@@ -111,8 +118,15 @@ export interface BlockEntry {
   readonly uploadedAt: number;
 }
 
+export interface DiskPage {
+  /** May be empty before the end. */
+  readonly blocks: readonly Omit<BlockEntry, 'uploadedAt'>[];
+  /** Undefined at the end. */
+  readonly next: DiskCursor | undefined;
+}
+
 /** The blocks on one node's disk. Changes of one block take effect one after another. */
-export interface BlockStore {
+export interface BlockStore extends JobPositions {
   /** Undefined if other processes cannot read the store. */
   readonly files: StoreFiles | undefined;
   /** Why the store refuses all changes now, with `closed`. Undefined if it takes them. */
@@ -157,6 +171,17 @@ export interface BlockStore {
    */
   list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]>;
   /**
+   * About `limit` blocks in the order in which they lie on the disk. A listing has each block that
+   * stays in its place from the first page to the last, also one whose record is damaged. A cursor
+   * stays valid across restarts.
+   */
+  listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage>;
+  /**
+   * For a put that has failed with `no-space`. Waits until compaction has made room for its
+   * content, and resolves with false if it cannot. Absent without files.
+   */
+  makeRoom?(content: StoredContent): Promise<boolean>;
+  /**
    * Frees the space of deleted blocks where that is worth the writes. The store also does this by
    * itself, with a delay.
    */
@@ -167,9 +192,9 @@ export interface BlockStore {
    */
   erase?(): Promise<number>;
   /**
-   * Checks the files of the store: each must exist, be long enough and have a readable header. The
-   * good blocks of damaged files are written again, and the files are set aside. Throws
-   * BlockStoreError.
+   * Checks a few files of the store in turn, and those whose reads have failed. Each must exist, be
+   * long enough and have a readable header. The good blocks of damaged files are written again, and
+   * the files are set aside. Throws BlockStoreError.
    */
   inspect(limit: number): Promise<StoreInspection>;
   stats(): Promise<BlockStoreStats>;

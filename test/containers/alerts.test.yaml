@@ -150,9 +150,9 @@ tests:
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsBlockSpace",job="ringfs-bad"}', value: 1 }]
   - input_series:
-      - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-bad"}', values: "-700000x40" }
-      - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-good"}', values: "-700000x40" }
-      - { series: 'process_start_time_seconds{job="ringfs-bad"}', values: "-800000x40" }
+      - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-bad"}', values: "-1400000x40" }
+      - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-good"}', values: "-1400000x40" }
+      - { series: 'process_start_time_seconds{job="ringfs-bad"}', values: "-1500000x40" }
       - { series: 'process_start_time_seconds{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
       - expr: *firing

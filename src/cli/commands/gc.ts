@@ -4,7 +4,12 @@ import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { deniedError, requireAnswer } from '../../admin/no-servers.ts';
-import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
+import type {
+  GarbageOfCluster,
+  GarbageOfNode,
+  GarbageReply,
+  GarbageRequest,
+} from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { didOrWould, formatBytes, numbered, report, table } from '../../text/output.ts';
@@ -12,8 +17,10 @@ import { warn } from '../../text/terminal-text.ts';
 import { formatDuration } from '../../text/values.ts';
 import type { GcFlags } from '../definitions/administration.ts';
 
-/** Long, because a pass reads and writes whole segments. */
+/** Long, because the leader deletes all garbage that is due. */
 const PASS_TIMEOUT_MS = 600_000;
+/** A block node answers after this time, and goes on with its compaction. */
+const NODE_WAIT_MS = 5_000;
 const LOOK_TIMEOUT_MS = 30_000;
 
 const PAST = 'To delete the history, run: ringfs gc --history 0';
@@ -33,25 +40,19 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
   const order = [...answering].sort((a, b) => Number(b.id === leader) - Number(a.id === leader));
   let cluster: GarbageOfCluster | undefined;
-  const nodes: GarbageOfNode[] = [];
+  const begun: NodeAt[] = [];
   for (const { address } of order) {
-    const reply = await callAdmin(
-      address,
-      'garbage',
-      { dryRun, release: flags.release, olderThanMs, historyMs },
-      dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS,
-    ).catch((error: unknown) => {
-      if (error instanceof CallDenied) throw deniedError(error.message);
-      throw new CliError((error as Error).message, 'see: ringfs status');
-    });
+    const request = { dryRun, release: flags.release, olderThanMs, historyMs, waitMs: NODE_WAIT_MS };
+    const reply = await garbageAt(address, request);
     cluster ??= reply.cluster;
-    if (reply.node !== undefined) nodes.push(reply.node);
+    if (reply.node !== undefined) begun.push({ address, node: reply.node });
   }
   if (cluster === undefined) throw new CliError('no leader answers', 'see: ringfs status');
   const down = servers.filter((server) => server.health === 'down').map(({ id }) => id);
   if (down.length > 0) {
     warn(`servers that do not answer were left out: ${down.join(', ')}; see: ringfs status`);
   }
+  const nodes = await untilFreed(begun);
   nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
   const { heldBytes = 0 } = cluster.history ?? {};
   report(flags, { dryRun, cluster, nodes }, [
@@ -61,6 +62,41 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     ...(heldBytes > 0 ? [`History and snapshots keep ${formatBytes(heldBytes)} more. ${PAST}`] : []),
     ...(cluster.held === true ? HELD.split('\n') : []),
   ]);
+}
+
+function garbageAt(address: string, request: GarbageRequest): Promise<GarbageReply> {
+  return callAdmin(address, 'garbage', request, request.dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS).catch(
+    (error: unknown) => {
+      if (error instanceof CallDenied) throw deniedError(error.message);
+      throw new CliError((error as Error).message, 'see: ringfs status');
+    },
+  );
+}
+
+interface NodeAt {
+  readonly address: string;
+  readonly node: GarbageOfNode;
+}
+
+/** Waits for the nodes that still free space, however long that takes. */
+async function untilFreed(begun: readonly NodeAt[]): Promise<GarbageOfNode[]> {
+  const busy = begun.filter(({ node }) => node.unfinished === true).map(({ node }) => node.id);
+  if (busy.length > 0) {
+    warn(
+      `space is being freed on ${busy.join(', ')}; that goes on if you end this command; see: ringfs status`,
+    );
+  }
+  const nodes: GarbageOfNode[] = [];
+  for (let { address, node } of begun) {
+    while (node.unfinished === true) {
+      const reply = await garbageAt(address, { dryRun: false, resumes: true, waitMs: NODE_WAIT_MS });
+      if (reply.node === undefined)
+        throw new CliError(`${node.id} is no block node any more`, 'see: ringfs status');
+      node = reply.node;
+    }
+    nodes.push(node);
+  }
+  return nodes;
 }
 
 /** Tells what the flags delete beyond an ordinary pass. */

@@ -5,6 +5,7 @@ import { drainFinding, silentClientFindings } from '../../admin/health/cluster-f
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { lineOf } from '../../admin/health/finding.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
+import { jobLines } from '../../admin/health/job-lines.ts';
 import { mirrorLines } from '../../admin/health/mirror-report.ts';
 import { noticesOf } from '../../admin/health/notices.ts';
 import { tierWorkOf } from '../../admin/health/server-report.ts';
@@ -116,6 +117,7 @@ function notesOn(report: ReportWithSpace): string[] {
     ...servers.flatMap(clientNotes),
     ...servers.flatMap(silentClientFindings).map(lineOf),
     ...servers.flatMap(drainFinding).map(lineOf),
+    ...jobLines(servers),
     ...keyNotes(servers),
     ...levelNotes(servers),
     ...noticesOf(servers).map((notice) => `note: ${lineOf(notice)}`),

@@ -1,7 +1,7 @@
 import { Backoff } from '../../base/backoff.ts';
 import { FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { BULK_BYTES_MIN, SMALL_RING_NODES_MAX } from '../../base/limits.ts';
+import { BLOCK_CONNECT_TIMEOUT_MS, BULK_BYTES_MIN, SMALL_RING_NODES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import {
   BlockErrorCode,
@@ -22,7 +22,6 @@ import { SilenceWatch } from './silence-watch.ts';
 type Connection = RpcConnection<BlockRequest, BlockReply>;
 type Connector = RpcConnector<BlockRequest, BlockReply>;
 
-const CONNECT_TIMEOUT_MS = 1_000;
 const HELLO_TIMEOUT_MS = 2_000;
 const PROBE_HELLO_TIMEOUT_MS = 1_000;
 /** After a bulk connection has failed, the lanes carry the blocks of that node for this long. */
@@ -440,7 +439,7 @@ export class BlockNodePool {
   ): Promise<Opened> {
     if (address === '') throw new RpcError('unavailable', 'a block node has not reported since the recovery');
     const connection = await connector.connect(address, {
-      connectTimeoutMs: CONNECT_TIMEOUT_MS,
+      connectTimeoutMs: BLOCK_CONNECT_TIMEOUT_MS,
       onClose,
     });
     try {

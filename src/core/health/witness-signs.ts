@@ -1,4 +1,5 @@
 import { getOrInsert } from '../../base/get-or-insert.ts';
+import { BLOCK_CONNECT_TIMEOUT_MS } from '../../base/limits.ts';
 import type { PeerHealth } from '../../gen/ringfs/v1/health.ts';
 import { type HealthPolicy, ruleOf } from './policy.ts';
 import { standsOut, typicalOf, typicalWithout } from './slow.ts';
@@ -130,12 +131,13 @@ export function frameSigns({ reports }: Observation, policy: HealthPolicy): Sign
   });
 }
 
-/** Servers that run, although most clients cannot connect to them. */
+/** Servers that run, although most clients cannot connect to them. A lagging one is only late. */
 export function reachSigns({ clients, reports }: Observation, policy: HealthPolicy): Sign[] {
   const counts = new Map<string, { tried: number; failed: number }>();
   for (const peers of clients) {
     for (const [id, unreachable] of new Map(peers.map((peer) => [peer.id, peer.unreachable]))) {
-      if (!reports.has(id)) continue;
+      const report = reports.get(id);
+      if (report === undefined || policy.lagRatio * report.health.lagMs > BLOCK_CONNECT_TIMEOUT_MS) continue;
       const count = getOrInsert(counts, id, () => ({ tried: 0, failed: 0 }));
       count.tried++;
       if (unreachable) count.failed++;

@@ -59,6 +59,8 @@ export const garbageRequest: Rule<GarbageRequest> = message({
   dryRun: free,
   olderThanMs: free,
   historyMs: free,
+  waitMs: free,
+  resumes: free,
   eraseGarbage: free,
   eraseFilesUpTo: free,
 });

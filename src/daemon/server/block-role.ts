@@ -5,6 +5,7 @@ import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
+import { spaceAfterCompaction } from '../../core/space/dead-space.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { DiskHealth } from '../../gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
@@ -17,6 +18,7 @@ import { systemRandom } from '../../io/os/system-random.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
 import { LOOP_WORKERS } from '../../io/threads/loop-workers.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
+import { ClientWaits } from '../../ports/client-waits.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import { BlockServer } from '../../server/block/block-server.ts';
 import { ClusterPin } from '../../server/block/cluster-pin.ts';
@@ -56,6 +58,7 @@ const newStartId = (): number => systemRandom.below(2 ** 31);
 
 interface Stores {
   readonly store: GuardedStore;
+  readonly waits: ClientWaits;
   readonly pin: ClusterPin;
   readonly tierDisk: TierDisk;
   readonly hadFragments: boolean;
@@ -71,6 +74,7 @@ export class BlockRole {
   readonly #components: RoleComponents;
   readonly #options: ServerOptions;
   readonly #store: GuardedStore;
+  readonly #waits: ClientWaits;
   readonly #pin: ClusterPin;
   readonly #metaServers: KnownServers;
   readonly #membersFile: MembersFile | undefined;
@@ -96,13 +100,14 @@ export class BlockRole {
   private constructor(
     components: RoleComponents,
     options: ServerOptions,
-    { store, pin, tierDisk, hadFragments, membersFile }: Stores,
+    { store, waits, pin, tierDisk, hadFragments, membersFile }: Stores,
   ) {
     this.#tierDisk = tierDisk;
     this.#hadFragments = hadFragments;
     this.#components = components;
     this.#options = options;
     this.#store = store;
+    this.#waits = waits;
     this.#pin = pin;
     // The other servers may have moved. The role meta of this process knows where they are.
     const own = options.roles.includes('meta') ? [options.advertise] : [];
@@ -125,10 +130,11 @@ export class BlockRole {
     const { id, clusterId, data, capacityBytes } = options;
     let role: BlockRole | undefined;
     const share = new PoolShare();
+    const waits = new ClientWaits(timers);
     const open = (onIndexDamaged: (reason: string) => void): Promise<BlockStore> =>
       openBlockStore(
         path.join(data, 'block'),
-        { timers, random: systemRandom, logger, onIndexDamaged, share },
+        { timers, random: systemRandom, logger, onIndexDamaged, share, waits },
         {
           clusterId,
           nodeId: id,
@@ -157,7 +163,7 @@ export class BlockRole {
       { blocks: stats.blocks + Number(hadFragments) },
     );
     const membersFile = options.roles.includes('meta') ? undefined : await openMembersFile(options, logger);
-    role = new BlockRole(components, options, { store, pin, tierDisk, hadFragments, membersFile });
+    role = new BlockRole(components, options, { store, waits, pin, tierDisk, hadFragments, membersFile });
     return role;
   }
 
@@ -268,6 +274,7 @@ export class BlockRole {
         workers: LOOP_WORKERS,
         buffers: BLOCK_BUFFERS,
         reconcile,
+        waits: this.#waits,
         tiers: this.#tierDisk.adapters((request) => this.#formReader.forms(request)),
         timers,
         random,
@@ -312,18 +319,18 @@ export class BlockRole {
   async #report(): Promise<void> {
     const { id, advertise, virtualNodes, replicas, domain } = this.#options;
     const stats = await this.#store.stats();
-    const { fileBytes, capacityBytes, availableBytes, diskAvailableBytes } = stats;
+    const { usedBytes, availableBytes, diskAvailableBytes, lackingBytes } = spaceAfterCompaction(stats);
     const { fragments = 0, bytes: fragmentBytes = 0 } = this.#server.tiers?.held ?? {};
     const blocks = stats.blocks + fragments + Number(this.#hadFragments);
     this.#tierDisk.noteSpace(stats);
-    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
+    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes };
     const reply = await this.#observer.report(
       {
         id,
         address: advertise,
         virtualNodes,
-        capacityBytes,
-        usedBytes: fileBytes + fragmentBytes,
+        capacityBytes: stats.capacityBytes,
+        usedBytes: usedBytes + fragmentBytes,
         availableBytes,
         domain,
       },
@@ -331,7 +338,7 @@ export class BlockRole {
         ...(await this.#server.registryDetails()),
         ...this.#pin.claim(blocks),
         disk,
-        lackingBytes: stats.lackingBytes,
+        lackingBytes,
         startId: this.#startId,
         clientsVersion: this.#clients?.list.version,
         health: this.#components.ownHealth.report(),

@@ -104,7 +104,7 @@ export async function optionsOf(
     virtualNodes: values.virtualNodes,
     domain: values.domain,
     gcGraceMs: values.gcGrace === undefined ? undefined : values.gcGrace * 1000,
-    scrubIntervalMs: values.scrubInterval * 1000,
+    scrubIntervalMs: values.scrubInterval && values.scrubInterval * 1000,
     scrubBytesPerSecond: values.scrubRate,
     repairBytesPerSecond: values.repairRate,
     repairDelayMs: values.repairDelay * 1000,

@@ -36,10 +36,11 @@ export interface ServerOptions {
   readonly domain?: string | undefined;
   /** Time until an unreferenced block is deleted. Undefined: the operator has chosen none. */
   readonly gcGraceMs: number | undefined;
-  /** Pause between two passes of the scrubber. */
-  readonly scrubIntervalMs: number;
-  readonly scrubBytesPerSecond: number;
-  readonly repairBytesPerSecond: number;
+  /** Pause between two passes of the scrubber. Undefined: a pass begins each week. */
+  readonly scrubIntervalMs: number | undefined;
+  /** Undefined: the rate follows from the goal of its job. */
+  readonly scrubBytesPerSecond: number | undefined;
+  readonly repairBytesPerSecond: number | undefined;
   readonly repairDelayMs: number;
   /** Time for which the fragments of an absent node are expected back. */
   readonly rebuildDelayMs?: number;

@@ -408,19 +408,25 @@ export class ServerProcess implements MetricsSource {
     });
   }
 
-  async #garbage({ dryRun, olderThanMs, historyMs, release }: GarbageRequest): Promise<GarbageReply> {
+  async #garbage(request: GarbageRequest): Promise<GarbageReply> {
+    const { dryRun, olderThanMs, historyMs, release, resumes } = request;
+    if (resumes === true) return { cluster: undefined, node: await this.#garbageOfNode(request) };
     if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
     if (!dryRun) await this.#meta?.server.sweepPast(historyMs);
     const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
     if (releases) await this.#meta?.grace.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);
+    return { cluster, node: await this.#garbageOfNode(request) };
+  }
+
+  async #garbageOfNode(request: GarbageRequest): Promise<GarbageReply['node']> {
     const block = this.#block;
-    if (block === undefined) return { cluster, node: undefined };
-    if (!dryRun) await block.server.reclaim();
+    if (block === undefined) return undefined;
+    const isDone = request.dryRun || (await block.server.reclaim(request));
     const { nodeId: id, blocks, storedBytes, ...info } = await block.server.info();
     const { fileBytes = 0, deadBytes = 0, deletedBlocks = 0, deletedBytes = 0 } = info;
     const node = { id, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes };
-    return { cluster, node };
+    return isDone ? node : { ...node, unfinished: true };
   }
 
   #health(block: NodeInfo | undefined): Health {

@@ -4,10 +4,7 @@ import {
   BLOCK_THREADS_MAX,
   GC_GRACE_MS_DEFAULT,
   REBUILD_DELAY_MS_DEFAULT,
-  REPAIR_BYTES_PER_SECOND_DEFAULT,
   REPLICAS_DEFAULT,
-  SCRUB_BYTES_PER_SECOND_DEFAULT,
-  SCRUB_INTERVAL_MS_DEFAULT,
   VIRTUAL_NODES_DEFAULT,
   VIRTUAL_NODES_MAX,
 } from '../../base/limits.ts';
@@ -153,14 +150,10 @@ export const SERVER_SETTINGS = {
     `time for which deleted data is kept, such as 600, 36h or 14d; the longest of all meta servers holds (default: ${GC_GRACE_MS_DEFAULT / 1000}, and less while space is short)`,
     parseDuration,
   ),
-  repairRate: withDefault(
-    setting(
-      '--repair-rate <size>',
-      'bytes per second that repair sends beside clients; four times as many without',
-      parseRate,
-    ),
-    REPAIR_BYTES_PER_SECOND_DEFAULT,
-    `${REPAIR_BYTES_PER_SECOND_DEFAULT / 2 ** 20}M`,
+  repairRate: setting(
+    '--repair-rate <size>',
+    'bytes per second that repair sends while it delays clients; otherwise four times as many (default: enough to replace a node within a day)',
+    parseRate,
   ),
   repairDelay: withDefault(
     setting(
@@ -193,18 +186,15 @@ export const SERVER_SETTINGS = {
     'most threads for large blocks of the role gateway; 0: none (default: one for each core, up to 8)',
     integer(0, BLOCK_THREADS_MAX),
   ),
-  scrubRate: withDefault(
-    setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseRate),
-    SCRUB_BYTES_PER_SECOND_DEFAULT,
-    `${SCRUB_BYTES_PER_SECOND_DEFAULT / 2 ** 20}M`,
+  scrubRate: setting(
+    '--scrub-rate <size>',
+    'bytes per second that the scrubber reads (default: enough for a pass within two weeks)',
+    parseRate,
   ),
-  scrubInterval: withDefault(
-    setting(
-      '--scrub-interval <seconds>',
-      'pause between two passes of the scrubber',
-      duration(1, YEAR_SECONDS),
-    ),
-    SCRUB_INTERVAL_MS_DEFAULT / 1000,
+  scrubInterval: setting(
+    '--scrub-interval <seconds>',
+    'pause between two passes of the scrubber (default: a pass begins each week)',
+    duration(1, YEAR_SECONDS),
   ),
   servers: setting(
     '--servers <host:port,...>',

@@ -27,6 +27,8 @@ export interface Checkpoint {
 const ENTRY_PREFIX = Uint8Array.of(0x62); // "b"
 const ENTRY_END = Uint8Array.of(0x63);
 const CHECKPOINT_KEY = new TextEncoder().encode('checkpoint');
+const JOB_PREFIX = Uint8Array.of(0x6a); // "j"
+const JOB_END = Uint8Array.of(0x6b);
 const ENTRY_BYTES = 28;
 const CHECKPOINT_BYTES = STORE_ID_BYTES + 32;
 
@@ -128,11 +130,28 @@ export class BlockIndex {
     await this.#kv.write([{ type: 'put', key: CHECKPOINT_KEY, value: row }], { sync: true });
   }
 
+  /** The stored position of a job. A damaged row counts as none. */
+  async position(job: string): Promise<Uint8Array | undefined> {
+    const row = await this.#kv.get(jobKey(job));
+    return row && unsealRow(jobKey(job), row);
+  }
+
+  /** Not synced. After a crash of the machine, the job repeats a little. */
+  async setPosition(job: string, position: Uint8Array): Promise<void> {
+    const key = jobKey(job);
+    await this.#kv.write([{ type: 'put', key, value: sealRow(key, position) }], { sync: false });
+  }
+
   /** Deletes everything, first the checkpoint: it must never stand in an incomplete index. */
   async clear(): Promise<void> {
     await this.#kv.write([{ type: 'del', key: CHECKPOINT_KEY }], { sync: true });
     await this.#kv.clear({ gte: ENTRY_PREFIX, lt: ENTRY_END });
+    await this.#kv.clear({ gte: JOB_PREFIX, lt: JOB_END });
   }
+}
+
+function jobKey(job: string): Uint8Array {
+  return concatBytes([JOB_PREFIX, new TextEncoder().encode(job)]);
 }
 
 function entryKey(id: BlockId): Uint8Array {

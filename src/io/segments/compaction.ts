@@ -1,7 +1,13 @@
-import { Semaphore, TaskGroup } from '../../base/async.ts';
+import { type Deferred, deferred, Semaphore, TaskGroup } from '../../base/async.ts';
+import { deadPartMin } from '../../core/space/dead-space.ts';
+import { compactionRates } from '../../core/space/job-rates.ts';
+import type { JobStatus } from '../../gen/ringfs/v1/block.ts';
 import { Chore, UNTIL_WOKEN } from '../../ports/chore.ts';
+import type { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { JobPace, JobProgress } from '../../ports/long-job.ts';
+import { DEAD_MIN_EAGER, type DeadSegments } from './dead-segments.ts';
 import { type SegmentFiles, withSegment } from './files.ts';
 import { hasContent, RECORD_TOUCH, recordSize, SEGMENT_HEADER_BYTES } from './format.ts';
 import type { InspectedStore } from './inspection.ts';
@@ -13,6 +19,8 @@ export interface CompactionComponents {
   readonly files: SegmentFiles;
   readonly writer: SegmentWriter;
   readonly usage: SegmentUsage;
+  readonly dead: DeadSegments;
+  readonly waits: ClientWaits;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly store: CompactedStore;
@@ -20,14 +28,14 @@ export interface CompactionComponents {
 
 /** The part of the store that compaction uses. */
 export interface CompactedStore extends Omit<InspectedStore, 'evacuate'> {
-  /** Copies the record to the end of the store if the index refers to it. */
-  move(segment: number, record: ScannedRecord): Promise<void>;
+  /** Copies the record to the end of the store if the index refers to it, and tells if it did. */
+  move(segment: number, record: ScannedRecord): Promise<boolean>;
   /** Bytes that compaction may write. */
   space(): Promise<number>;
+  /** The part of the capacity that was free for puts at the last call of `space`. */
+  freePart(): number;
   /** True if the segment is damaged and will be set aside. */
   damaged(segment: number): boolean;
-  /** True while puts or gets are under way. */
-  busy(): boolean;
 }
 
 export interface CompactionOptions {
@@ -35,16 +43,9 @@ export interface CompactionOptions {
   readonly segmentSizeBytesMax: number;
 }
 
-/** Least dead part of a segment that is worth a rewrite. */
-const DEAD_MIN = 0.5;
-/** The same while space is short, or for `reclaim`. */
-const DEAD_MIN_EAGER = 0.1;
-/** The active segment is sealed only if its dead bytes are at least this part of a full segment. */
-const ACTIVE_DEAD_MIN = 0.25;
-const ACTIVE_DEAD_MIN_EAGER = 1 / 64;
 const PASS_INTERVAL_MS = 500;
-/** Rate of copying while puts or gets are under way, unless space is short. */
-const BUSY_BYTES_PER_SECOND = 16 * 1024 * 1024;
+/** With room for fewer segments, a pass is eager, and does not give way to clients. */
+const LOW_SPACE_SEGMENTS = 4;
 const MOVES_IN_FLIGHT_MAX = 8;
 const ERASE_ATTEMPTS_MAX = 5;
 /** Padding is less than two pages for each record of 1 MiB or more. */
@@ -52,7 +53,8 @@ const PADDING_PART_MAX = 1 / 64;
 
 /**
  * Frees the space of dead records. A segment without live records is deleted. If a segment has few
- * of them, they are first copied to the end of the store.
+ * of them, they are first copied to the end of the store. The fuller the store is, the fewer dead
+ * records are worth that. The segments themselves show what is left to do after a restart.
  *
  * A file is deleted only if the index on disk does not refer to it, no start would read records
  * from it, and no read uses it.
@@ -63,17 +65,27 @@ export class Compaction extends Chore {
   /** One pass runs at a time. */
   readonly #turn = new Semaphore(1);
   #isWanted = false;
-  /** Segments with unreadable records, and their live bytes. Skipped until these change. */
-  readonly #unreadable = new Map<number, number>();
+  readonly #pace: JobPace;
+  #progress: JobProgress | undefined;
+  #isLow = false;
+  /** Puts wait for it. It resolves with true when a segment has been deleted. */
+  #freed: Deferred<boolean> | undefined;
 
   constructor(components: CompactionComponents, options: CompactionOptions) {
     super(components, { intervalMs: UNTIL_WOKEN, failure: 'compaction has failed', run: () => this.#run() });
     this.#c = components;
     this.#options = options;
+    this.#pace = new JobPace(components, () => compactionRates(components.usage.liveBytes));
+  }
+
+  /** Undefined unless segments are being rewritten. */
+  status(): JobStatus | undefined {
+    return this.#progress?.status('compaction', this.#givesWay);
   }
 
   override async stop(): Promise<void> {
     await super.stop();
+    this.#tellPuts(false);
     await this.#turn.run(() => Promise.resolve());
   }
 
@@ -82,6 +94,25 @@ export class Compaction extends Chore {
     if (this.#isWanted) return;
     this.#isWanted = true;
     void this.wake();
+  }
+
+  /** Call when the free space has been measured. Less of it makes more segments worth a rewrite. */
+  spaceMeasured(): void {
+    if (this.#progress === undefined && this.#c.dead.hasWork(this.#c.store.freePart())) this.kick();
+  }
+
+  /** Hurries, and resolves when a segment has been deleted. Resolves with false if none can be. */
+  freeSegment(): Promise<boolean> {
+    if (this.signal.aborted) return Promise.resolve(false);
+    this.#freed ??= deferred();
+    const { promise } = this.#freed;
+    this.kick();
+    return promise;
+  }
+
+  #tellPuts(hasFreed: boolean): void {
+    this.#freed?.resolve(hasFreed);
+    this.#freed = undefined;
   }
 
   /** Runs a pass that also rewrites segments with few dead records. Throws errors of the disk. */
@@ -112,7 +143,7 @@ export class Compaction extends Chore {
   /** The index does not tell padding from dead records. The headers in the file do. */
   async #hasDeadRecord(segment: number): Promise<boolean> {
     const { files, writer } = this.#c;
-    const [dead, size] = [this.#dead(segment), writer.sizes.get(segment) ?? 0];
+    const [dead, size] = [this.#c.dead.deadIn(segment), writer.sizes.get(segment) ?? 0];
     if (dead <= 0 || dead > size * PADDING_PART_MAX) return dead > 0;
     const options = {
       storeId: this.#options.storeId,
@@ -129,19 +160,20 @@ export class Compaction extends Chore {
   }
 
   async #empty(segments: readonly number[]): Promise<void> {
-    const { writer, store } = this.#c;
+    const { writer, store, dead } = this.#c;
     // Without an active segment, no checkpoint lies behind the others.
     if (writer.active === undefined || segments.includes(writer.active)) await writer.seal();
     for (const segment of segments) {
       if (this.signal.aborted) return;
-      if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, true);
-      await this.#removeDead(false);
+      if (dead.mayRewrite(segment, await store.space())) await this.#rewrite(segment, true);
+      await this.#removeDead(deadPartMin(1));
     }
   }
 
   /** Each record that dies asks for a run, so the pause is a part of the run. */
   async #run(): Promise<void> {
     this.#isWanted = false;
+    const asked = this.#freed;
     let pauseMs = PASS_INTERVAL_MS;
     try {
       await this.#turn.run(() => this.#passOver(false));
@@ -151,32 +183,46 @@ export class Compaction extends Chore {
       pauseMs *= 10;
       this.kick();
     }
+    if (asked === this.#freed) this.#tellPuts(false);
     await this.#c.timers.sleep(pauseMs, this.signal);
   }
 
   async #passOver(eager: boolean): Promise<void> {
-    const { usage, writer } = this.#c;
-    if (!usage.complete) return;
-    await this.#removeDead(eager);
-    // Each round removes one segment and writes less than one, so the number of rounds is limited.
-    for (let rounds = writer.sizes.size + 1; rounds > 0 && !this.signal.aborted; rounds--) {
-      const space = await this.#c.store.space();
-      const low = space < 4 * this.#options.segmentSizeBytesMax;
-      await this.#sealActive(eager || low);
-      const segment = this.#worst(eager || low ? DEAD_MIN_EAGER : DEAD_MIN, space);
-      if (segment === undefined) break;
-      await this.#rewrite(segment, eager || low);
-      await this.#removeDead(eager);
+    if (!this.#c.usage.complete) return;
+    try {
+      await this.#removeDead(eager ? DEAD_MIN_EAGER : deadPartMin(1));
+      // Each round removes one segment and writes less than one, so the number of rounds is limited.
+      let rounds = this.#c.writer.sizes.size + 1;
+      while (rounds-- > 0 && !this.signal.aborted && (await this.#round(eager)));
+    } finally {
+      this.#progress = undefined;
     }
   }
 
+  /** Rewrites the worst segment. Resolves with false if none is worth that. */
+  async #round(eager: boolean): Promise<boolean> {
+    const { writer, store, dead, timers } = this.#c;
+    const space = await store.space();
+    this.#isLow = space < LOW_SPACE_SEGMENTS * this.#options.segmentSizeBytesMax;
+    const bySpace = deadPartMin(this.#freed === undefined ? store.freePart() : 0);
+    const deadMin = eager || this.#isLow ? Math.min(bySpace, DEAD_MIN_EAGER) : bySpace;
+    if (writer.active !== undefined && dead.isWorthSealing(writer.active, deadMin)) await writer.seal();
+    const { worst, liveBytes } = dead.choose(deadMin, space);
+    if (worst === undefined) return false;
+    this.#progress ??= new JobProgress(timers, 0);
+    this.#progress.totalBytes = this.#progress.doneBytes + liveBytes;
+    await this.#rewrite(worst, false);
+    await this.#removeDead(deadMin);
+    return true;
+  }
+
   /** Deletes segments without live records, except those that a start would read. */
-  async #removeDead(eager: boolean): Promise<void> {
-    const { writer, usage } = this.#c;
+  async #removeDead(deadMin: number): Promise<void> {
+    const { writer, usage, dead } = this.#c;
     // Sealing begins a new file. A full disk has room for it only after these deletions.
     await this.#removeSealed();
     const active = writer.active;
-    if (active !== undefined && usage.live(active) === 0 && this.#isWorthSealing(active, eager)) {
+    if (active !== undefined && usage.live(active) === 0 && dead.isWorthSealing(active, deadMin)) {
       await writer.seal();
       await this.#removeSealed();
     }
@@ -204,49 +250,9 @@ export class Compaction extends Chore {
     await store.retireReaders(segment);
     writer.removed(segment);
     usage.removed(segment);
-    this.#unreadable.delete(segment);
+    this.#c.dead.unreadable.delete(segment);
+    this.#tellPuts(true);
     logger.debug({ segment, bytes }, 'deleted a segment');
-  }
-
-  #isWorthSealing(active: number, eager: boolean): boolean {
-    const part = eager ? ACTIVE_DEAD_MIN_EAGER : ACTIVE_DEAD_MIN;
-    return this.#dead(active) >= part * this.#options.segmentSizeBytesMax;
-  }
-
-  async #sealActive(eager: boolean): Promise<void> {
-    const { writer } = this.#c;
-    const active = writer.active;
-    if (active === undefined) return;
-    const part = this.#dead(active) / (writer.sizes.get(active) ?? 1);
-    if (part >= (eager ? DEAD_MIN_EAGER : DEAD_MIN) && this.#isWorthSealing(active, eager)) {
-      await writer.seal();
-    }
-  }
-
-  #dead(segment: number): number {
-    return (this.#c.writer.sizes.get(segment) ?? 0) - SEGMENT_HEADER_BYTES - this.#c.usage.live(segment);
-  }
-
-  /** The segment with the largest dead part, of those whose live records fit into `space`. */
-  #worst(deadMin: number, space: number): number | undefined {
-    const { writer } = this.#c;
-    let worst: number | undefined;
-    let part = deadMin;
-    for (const [segment, size] of writer.sizes) {
-      if (!this.#mayRewrite(segment, space)) continue;
-      const dead = this.#dead(segment) / size;
-      if (dead < part) continue;
-      part = dead;
-      worst = segment;
-    }
-    return worst;
-  }
-
-  #mayRewrite(segment: number, space: number): boolean {
-    const { writer, usage, store } = this.#c;
-    const live = usage.live(segment);
-    if (store.damaged(segment) || writer.inUse(segment)) return false;
-    return live > 0 && live + SEGMENT_HEADER_BYTES <= space && this.#unreadable.get(segment) !== live;
   }
 
   async #rewrite(segment: number, hurry: boolean): Promise<void> {
@@ -263,8 +269,9 @@ export class Compaction extends Chore {
         // one more unreferenced copy.
         if (!hasContent(record.type) && record.type !== RECORD_TOUCH) return;
         if (signal.aborted) return;
-        await moves.start(() => this.#c.store.move(segment, record));
-        await this.#throttle(recordSize(record.type, record), hurry);
+        await moves.start(async () => {
+          if (await this.#c.store.move(segment, record)) await this.#moved(record, hurry);
+        });
       });
     } catch (error) {
       // A bad sector would end each pass at this segment. So it is kept, like a damaged record.
@@ -275,12 +282,19 @@ export class Compaction extends Chore {
     }
     const left = usage.live(segment);
     if (left === 0 || signal.aborted) return;
-    this.#unreadable.set(segment, left);
+    this.#c.dead.unreadable.set(segment, left);
     logger.error({ segment, liveBefore, left }, 'a segment has unreadable records: it is kept');
   }
 
-  async #throttle(bytes: number, hurry: boolean): Promise<void> {
-    if (hurry || !this.#c.store.busy()) return;
-    await this.#c.timers.sleep((bytes * 1000) / BUSY_BYTES_PER_SECOND, this.signal);
+  get #givesWay(): boolean {
+    return !this.#isLow && this.#freed === undefined && this.#pace.isSlowed;
+  }
+
+  /** Compaction has no limit until clients wait longer: it must keep up with the deletes. */
+  async #moved(record: ScannedRecord, hurry: boolean): Promise<void> {
+    const bytes = recordSize(record.type, record);
+    if (this.#progress !== undefined) this.#progress.doneBytes += bytes;
+    if (hurry || this.#isLow || this.#freed !== undefined) return;
+    await this.#pace.take(this.#givesWay ? bytes : 0, this.signal);
   }
 }

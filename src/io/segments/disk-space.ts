@@ -59,6 +59,11 @@ export class DiskSpace {
     return Math.max(0, this.#onDisk(this.#putsLeave()) - this.#options.headroomBytes);
   }
 
+  /** The part of the capacity that puts may write, as last measured. */
+  get freePart(): number {
+    return Math.max(0, this.#forPuts()) / Math.max(1, this.capacityBytes);
+  }
+
   /** After `available`: the bytes by which other files have grown into what puts must leave. */
   get lacking(): number {
     return Math.max(0, -this.#forPuts());

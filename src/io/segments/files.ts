@@ -32,6 +32,8 @@ export interface SegmentFiles {
   /** A new file; fails when it exists. Its name is durable when this resolves. */
   create(segment: number): Promise<SegmentFile>;
   open(segment: number, mode: 'read' | 'append'): Promise<SegmentFile>;
+  /** Bytes of the file. It is not opened. */
+  size(segment: number): Promise<number>;
   /** Deletes the file, unless it is gone. After a crash, it may be there again. */
   remove(segment: number): Promise<void>;
   /** Moves a damaged file to the quarantine folder, where the store ignores it. */
@@ -117,6 +119,7 @@ export function localSegmentFiles(folder: string, onLost?: (reason: string) => v
       return file;
     },
     open: (segment, mode) => openFile(segment, mode === 'read' ? 'r' : 'r+'),
+    size: async (segment) => (await stat(segmentPath(directory, segment))).size,
     async remove(segment) {
       expected.forget(fileName(segment));
       await rm(segmentPath(directory, segment), { force: true });

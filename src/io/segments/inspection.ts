@@ -6,6 +6,7 @@ import { headerBytesOf, type SegmentFiles, withSegment } from './files.ts';
 import { decodeSegmentHeader } from './format.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
+import { isOfProcess } from './store-error.ts';
 
 export interface InspectionComponents {
   readonly files: SegmentFiles;
@@ -38,6 +39,9 @@ export interface LostBlocks {
 /** A segment that was set aside stays so long, for an operator who wants to examine it. */
 export const QUARANTINE_MS = 7 * 24 * 3_600_000;
 
+/** Segments that an inspection opens without a suspicion. 20 TB have their turns in three days. */
+export const INSPECTED_SEGMENTS = 16;
+
 /** `missing`: there is no file. Files with other damage are set aside. */
 type Damage = 'missing' | 'header' | 'short' | 'unreadable';
 
@@ -45,6 +49,9 @@ type Damage = 'missing' | 'header' | 'short' | 'unreadable';
  * Finds segments whose file is damaged: it is gone, too short, or has no header of this store.
  * Their good records are copied to the end of the store. Then the file is set aside, because its
  * damage may spread.
+ *
+ * An inspection opens only a few segments in turn, and the suspect ones. It opens all if it finds
+ * new damage, because the cause may have hit others too.
  *
  * Damage within a record is not noticed here. The scrubber finds it.
  */
@@ -55,6 +62,10 @@ export class Inspection {
   readonly #known: Set<number>;
   /** Segments whose damage was logged. */
   readonly #reported = new Set<number>();
+  /** Segments that the scrubber has read, or whose reads have failed, since the last inspection. */
+  readonly #suspects = new Set<number>();
+  /** The last segment that has had its turn. */
+  #turn = 0;
 
   constructor(
     components: InspectionComponents,
@@ -71,6 +82,10 @@ export class Inspection {
 
   isDamaged(segment: number): boolean {
     return this.#known.has(segment);
+  }
+
+  suspect(segment: number): void {
+    this.#suspects.add(segment);
   }
 
   /** Empties damaged segments. The caller runs one inspection at a time. Throws disk errors. */
@@ -99,10 +114,31 @@ export class Inspection {
 
   async #damaged(): Promise<Map<number, Damage>> {
     const { writer, usage } = this.#c;
-    const damaged = new Map<number, Damage>();
     const ends = new Map([...usage.referenced()].map(({ segment, end }) => [segment, end]));
-    for (const segment of ends.keys()) if (!writer.sizes.has(segment)) damaged.set(segment, 'missing');
-    for (const segment of [...writer.sizes.keys()]) {
+    const missing = [...ends.keys()].filter((segment) => !writer.sizes.has(segment));
+    const all = [...writer.sizes.keys()];
+    const later = all.filter((segment) => segment > this.#turn);
+    const inTurn = new Set([...later, ...all.slice(0, INSPECTED_SEGMENTS)].slice(0, INSPECTED_SEGMENTS));
+    this.#turn = [...inTurn].at(-1) ?? 0;
+    const isShort = (segment: number): boolean => writer.sizes.get(segment)! < (ends.get(segment) ?? 0);
+    const due = new Set(
+      all.filter((n) => inTurn.has(n) || this.#suspects.has(n) || this.#known.has(n) || isShort(n)),
+    );
+    this.#suspects.clear();
+    const found = await this.#damagedOf([...due], ends);
+    const isNew = [...found.keys()].some((segment) => !this.#reported.has(segment));
+    const others = await this.#damagedOf(isNew ? all.filter((segment) => !due.has(segment)) : [], ends);
+    return new Map([...missing.map((segment) => [segment, 'missing'] as const), ...found, ...others]);
+  }
+
+  /** `ends`: the end of the last live record of each segment. */
+  async #damagedOf(
+    segments: readonly number[],
+    ends: ReadonlyMap<number, number>,
+  ): Promise<Map<number, Damage>> {
+    const { usage } = this.#c;
+    const damaged = new Map<number, Damage>();
+    for (const segment of segments) {
       // A damaged segment may have no live records any more.
       const end = ends.get(segment) ?? (this.#known.has(segment) ? 0 : undefined);
       const damage = await this.#damageOf(segment, end);
@@ -126,9 +162,8 @@ export class Inspection {
         return own && equalBytes(header.storeId, this.#storeId) ? undefined : 'header';
       });
     } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === 'ENOENT') return 'missing';
-      if (code === 'EMFILE' || code === 'ENFILE' || code === 'ENOMEM') throw error;
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 'missing';
+      if (isOfProcess(error)) throw error;
       this.#c.logger.error({ err: error, segment }, 'a segment cannot be read');
       return 'unreadable';
     }

@@ -1,14 +1,13 @@
 import { assert, defined } from '../../base/assert.ts';
+import { forEachLimited } from '../../base/async.ts';
 import { equalBytes, toHex } from '../../base/bytes.ts';
-import { versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BadSectors } from './bad-sectors.ts';
 import type { BlockIndex, Checkpoint, IndexEntry } from './block-index.ts';
-import { headerBytesOf, type SegmentFile, type SegmentFiles, withSegment } from './files.ts';
+import type { SegmentFile, SegmentFiles } from './files.ts';
 import {
-  decodeSegmentHeader,
   hasContent,
   RECORD_DELETE,
   RECORD_MOVE,
@@ -16,12 +15,9 @@ import {
   RECORD_TOUCH,
   type RecordPosition,
   SEGMENT_HEADER_BYTES,
-  SEGMENT_VERSIONS,
-  type SegmentHeader,
-  segmentVersion,
-  storedName,
 } from './format.ts';
 import { contentIsGood, type ScannedRecord, scanSegment } from './scan.ts';
+import { type Headers, neededHeaders, readHeaders, storeIdOf } from './segment-headers.ts';
 import { confirmRecords, isUnconfirmed } from './unconfirmed-records.ts';
 
 /** The state of the store after a recovery. */
@@ -56,6 +52,8 @@ export interface RecoveryOptions {
 
 /** Records that are applied to the index in one batch. It limits the memory of a rebuild. */
 const REPLAY_BATCH_RECORDS = 512;
+/** A disk orders the seeks of calls that wait together. */
+const SIZES_IN_FLIGHT_MAX = 16;
 /** More than all puts that can be under way when the power fails. */
 const REBUILD_VERIFY_BYTES_DEFAULT = 512 * 1024 * 1024;
 
@@ -69,10 +67,12 @@ export async function recoverStore(
 ): Promise<RecoveredStore> {
   const { files, index, logger } = components;
   const badSectors = new BadSectors();
-  const headers = await readHeaders(components, owner, badSectors);
-  const numbers = [...headers.keys()];
-  const known = [...headers.values()].find((h) => h !== undefined)?.storeId;
+  const numbers = await files.list();
   const saved = await index.checkpoint();
+  const headers = await neededHeaders(numbers, saved, (some) =>
+    readHeaders(components, some, { owner, badSectors }),
+  );
+  const known = storeIdOf(headers);
   // Numbers are never used again, because the index may still refer to a segment that is gone.
   const quarantined = (await files.quarantined()).map(({ segment }) => segment);
   const lastSegment = Math.max(numbers.at(-1) ?? 0, ...quarantined, saved?.position.segment ?? 0);
@@ -106,6 +106,7 @@ export async function recoverStore(
   const replay = new Replay(index, checkpoint);
   const { sizes, tail, unread } = await replaySegments(components, replay, {
     storeId,
+    numbers,
     headers,
     badSectors,
     checkpoint,
@@ -116,7 +117,7 @@ export async function recoverStore(
   if (tail !== undefined) {
     await index.setCheckpoint({ storeId, position: tail, counters: { blocks, storedBytes } });
   }
-  const damaged = numbers
+  const damaged = [...headers.keys()]
     .filter((segment) => headers.get(segment) === undefined || badSectors.has(segment))
     .filter((segment) => sizes.get(segment)! > SEGMENT_HEADER_BYTES);
   return { storeId, tail, blocks, storedBytes, sizes, lastSegment, unread, damaged };
@@ -128,15 +129,15 @@ async function replaySegments(
   replay: Replay,
   plan: {
     readonly storeId: Uint8Array;
-    readonly headers: ReadonlyMap<number, SegmentHeader | undefined>;
+    readonly numbers: readonly number[];
+    readonly headers: Headers;
     readonly badSectors: BadSectors;
     readonly checkpoint: Checkpoint | undefined;
     readonly rebuildVerifyBytes: number;
   },
 ): Promise<Pick<RecoveredStore, 'sizes' | 'tail' | 'unread'>> {
   const { files, logger } = components;
-  const { storeId, headers, badSectors, checkpoint } = plan;
-  const numbers = [...headers.keys()];
+  const { storeId, numbers, headers, badSectors, checkpoint } = plan;
   const sizes = await sizesOf(files, numbers);
   const start = checkpoint?.position ?? { segment: 0, offset: 0 };
   // A crash can tear any of the records that were written last, so their content is checked. To
@@ -188,42 +189,11 @@ function firstOfLast(sizes: ReadonlyMap<number, number>, bytes: number): number 
 }
 
 async function sizesOf(files: SegmentFiles, numbers: readonly number[]): Promise<Map<number, number>> {
-  const sizes = new Map<number, number>();
-  for (const segment of numbers) sizes.set(segment, await withSegment(files, segment, (file) => file.size()));
+  const sizes = new Map(numbers.map((segment) => [segment, 0]));
+  await forEachLimited(numbers, SIZES_IN_FLIGHT_MAX, async (segment) =>
+    sizes.set(segment, await files.size(segment)),
+  );
   return sizes;
-}
-
-async function readHeaders(
-  { files, logger }: RecoveryComponents,
-  owner: { readonly clusterId: string; readonly nodeId: string },
-  badSectors: BadSectors,
-): Promise<Map<number, SegmentHeader | undefined>> {
-  const numbers = await files.list();
-  const headers = new Map<number, SegmentHeader | undefined>();
-  for (const segment of numbers) {
-    const bytes = await withSegment(files, segment, (file) =>
-      headerBytesOf(badSectors.tolerate(segment, file)),
-    );
-    const header = decodeSegmentHeader(bytes);
-    refuseUnknownVersion(segment, bytes);
-    if (header === undefined) logger.error({ segment }, 'a segment header is unreadable');
-    else if (header.clusterId !== storedName(owner.clusterId)) {
-      const message = `segments belong to cluster ${header.clusterId}, not ${owner.clusterId}`;
-      throw new BlockStoreError('io', message);
-    } else if (header.nodeId !== storedName(owner.nodeId)) {
-      logger.warn({ segment, writtenBy: header.nodeId }, 'a segment was written under another node name');
-    }
-    headers.set(segment, header);
-  }
-  return headers;
-}
-
-/** Throws if a newer program wrote the segment. Its blocks are intact, so it is not damaged. */
-function refuseUnknownVersion(segment: number, bytes: Uint8Array): void {
-  const version = segmentVersion(bytes);
-  const wrong = version === undefined ? undefined : versionRefusal(version, SEGMENT_VERSIONS);
-  if (wrong === undefined) return;
-  throw new BlockStoreError('io', `segment ${segment} ${wrong.problem}: ${wrong.advice}`);
 }
 
 /**

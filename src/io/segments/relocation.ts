@@ -20,35 +20,31 @@ interface RelocationComponents {
 /** Copies live records to the end of the store, for compaction and inspection. */
 export class Relocation {
   readonly #c: RelocationComponents;
-  /** Calls of `move` under way. */
-  moving = 0;
 
   constructor(components: RelocationComponents) {
     this.#c = components;
   }
 
-  /** Copies a record to the end of the store if it is live. An unreadable one stays where it is. */
-  move(segment: number, { id, offset, type }: ScannedRecord): Promise<void> {
-    this.moving++;
-    return this.#c.gate
-      .exclusive(id, async () => {
-        const before = await this.#c.index.get(id);
-        if (before === undefined) return;
-        if (type === RECORD_TOUCH) {
-          if (before.touchSegment === segment) {
-            await this.#c.append({ ...before, type: RECORD_TOUCH, id, before });
-          }
-          return;
-        }
-        if (before.segment !== segment || before.offset !== offset) return;
-        const block = await this.#readable(id, before);
-        if (block === undefined) return;
-        await this.#c.append({ ...before, type: RECORD_MOVE, id, before }, block);
-        BLOCK_BUFFERS.release(block.bytes);
-      })
-      .finally(() => {
-        this.moving--;
-      });
+  /**
+   * Copies a record to the end of the store if it is live, and tells if it did. An unreadable one
+   * stays where it is.
+   */
+  move(segment: number, { id, offset, type }: ScannedRecord): Promise<boolean> {
+    return this.#c.gate.exclusive(id, async () => {
+      const before = await this.#c.index.get(id);
+      if (before === undefined) return false;
+      if (type === RECORD_TOUCH) {
+        if (before.touchSegment !== segment) return false;
+        await this.#c.append({ ...before, type: RECORD_TOUCH, id, before });
+        return true;
+      }
+      if (before.segment !== segment || before.offset !== offset) return false;
+      const block = await this.#readable(id, before);
+      if (block === undefined) return false;
+      await this.#c.append({ ...before, type: RECORD_MOVE, id, before }, block);
+      BLOCK_BUFFERS.release(block.bytes);
+      return true;
+    });
   }
 
   /**

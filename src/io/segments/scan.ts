@@ -25,6 +25,8 @@ export interface ScanOptions {
   readonly from: number;
   /** Read and hash the content too, because a crash may have torn the record. */
   readonly verifyContent: boolean;
+  /** The scan ends after so many records. Default: at the end of the file. */
+  readonly recordsMax?: number;
 }
 
 export interface ScanResult {
@@ -61,7 +63,8 @@ export async function scanSegment(
   /** End of the zeros that follow `goodEnd`. */
   let zerosEnd = goodEnd;
   const isPadding = (end: number): boolean => end === zerosEnd && end === alignUp(goodEnd, PAGE_BYTES);
-  while (offset + RECORD_HEADER_BYTES <= size) {
+  let recordsLeft = options.recordsMax ?? Number.POSITIVE_INFINITY;
+  while (offset + RECORD_HEADER_BYTES <= size && recordsLeft > 0) {
     const bytes = await reader.at(offset);
     const header = decodeRecordHeader(options.storeId, { segment: options.segment, offset }, bytes);
     if (header === undefined) {
@@ -75,6 +78,7 @@ export async function scanSegment(
       if (isPadding(offset)) paddingBytes += offset - goodEnd;
       else damagedBytes += offset - goodEnd;
       await onRecord({ ...header, offset });
+      recordsLeft--;
       goodEnd = offset + recordSize(header.type, header);
       offset = goodEnd;
       zerosEnd = goodEnd;

@@ -14,7 +14,7 @@ import {
   recordHeadBytes,
   storedLength,
 } from './format.ts';
-import { storeError } from './store-error.ts';
+import { isOfProcess, storeError } from './store-error.ts';
 
 /** Open files. 256 of them reach 64 GiB of blocks. */
 const OPEN_SEGMENTS_MAX = 256;
@@ -203,8 +203,7 @@ async function readAt(
   try {
     bytes = await readers.read(place.segment, place.offset + from, length);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'EMFILE' || code === 'ENFILE' || code === 'ENOMEM') throw storeError(error);
+    if (isOfProcess(error)) throw storeError(error);
     // A sector is unreadable, or the file is gone. This copy is lost, but other nodes have one.
     throw new BlockStoreError('corrupt', `block ${id} cannot be read`, { cause: error });
   }

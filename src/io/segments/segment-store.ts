@@ -4,6 +4,7 @@ import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, SEGMENT_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import { storedBlock } from '../../content/compressed-block.ts';
+import type { DiskCursor } from '../../gen/ringfs/v1/block.ts';
 import {
   type BlockEntry,
   type BlockPlace,
@@ -11,6 +12,7 @@ import {
   BlockStoreError,
   type BlockStoreStats,
   type DeleteOutcome,
+  type DiskPage,
   type HashedBlock,
   type LeafRange,
   type Leaves,
@@ -19,23 +21,19 @@ import {
   type StoreFiles,
   type StoreInspection,
 } from '../../ports/block-store.ts';
+import { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BlockIndex, type IndexEntry } from './block-index.ts';
 import { type Change, Committer } from './committer.ts';
 import { Compaction } from './compaction.ts';
+import { DeadSegments } from './dead-segments.ts';
+import { DiskOrder } from './disk-order.ts';
 import { DiskSpace, type DiskSpaceOptions } from './disk-space.ts';
 import { DIRECT_BYTES_MIN } from './file-writes.ts';
 import type { SegmentFiles } from './files.ts';
-import {
-  RECORD_DELETE,
-  RECORD_PUT,
-  RECORD_TOUCH,
-  recordSize,
-  SEGMENT_HEADER_BYTES,
-  STORE_ID_BYTES,
-} from './format.ts';
+import { RECORD_DELETE, RECORD_PUT, RECORD_TOUCH, recordSize, STORE_ID_BYTES } from './format.ts';
 import { Inspection } from './inspection.ts';
 import { type RecoveredStore, type RecoveryOptions, recoverStore } from './recovery.ts';
 import { Relocation } from './relocation.ts';
@@ -51,6 +49,8 @@ export interface SegmentStoreComponents {
   readonly kv: KvStore;
   /** Called when a row of the index differs from what was written. */
   readonly onIndexDamaged?: (reason: string) => Promise<void>;
+  /** Compaction gives way to these clients. Default: there are none. */
+  readonly waits?: ClientWaits;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -135,7 +135,9 @@ class SegmentStore implements BlockStore {
   readonly #readers: SegmentReaders;
   readonly #space: DiskSpace;
   readonly #usage = new SegmentUsage();
+  readonly #dead: DeadSegments;
   readonly #compaction: Compaction;
+  readonly #diskOrder: DiskOrder;
   readonly #inspection: Inspection;
   #unread: boolean;
   readonly #inspecting = new Semaphore(1);
@@ -162,7 +164,7 @@ class SegmentStore implements BlockStore {
     this.#index = components.index;
     this.#writer = components.writer;
     this.#space = components.space;
-    const { files, timers, logger, writer, space } = components;
+    const { files, timers, logger, writer, space, index, waits = new ClientWaits(timers) } = components;
     this.#readers = new SegmentReaders((segment) => openCached(files, segment));
     this.#storeId = options.storeId;
     this.files = { directory: files.directory, storeId: options.storeId };
@@ -189,23 +191,28 @@ class SegmentStore implements BlockStore {
       move: relocation.move.bind(relocation),
       evacuate: relocation.evacuate.bind(relocation),
       space: () => space.forCompaction(),
+      freePart: () => space.freePart,
       checkpoint: () => this.#checkpoint(),
       retireReaders: (segment: number) => this.#readers.retire(segment),
       damaged: (segment: number) => this.#inspection.isDamaged(segment),
-      busy: () => this.#gate.changes > relocation.moving || this.#gate.reads > 0,
     };
-    this.#compaction = new Compaction({ files, writer, usage: this.#usage, timers, logger, store }, options);
-    this.#inspection = new Inspection(
-      { files, index: this.#index, writer, usage: this.#usage, logger, store },
-      { storeId: options.storeId, damaged: recovered.damaged },
-    );
+    const parts = { files, index, writer, usage: this.#usage, timers, logger, store };
+    this.#dead = new DeadSegments({ ...parts, damaged: store.damaged }, options.segmentSizeBytesMax);
+    this.#compaction = new Compaction({ ...parts, dead: this.#dead, waits }, options);
+    this.#diskOrder = new DiskOrder({
+      ...parts,
+      storeId: options.storeId,
+      pause: () => this.#pause(),
+      onListed: (segment) => this.#inspection.suspect(segment),
+    });
+    this.#inspection = new Inspection(parts, { storeId: options.storeId, damaged: recovered.damaged });
   }
 
   /** Starts compaction. It waits until the live bytes of all segments have been counted. */
   async start(): Promise<void> {
-    const { timers, logger } = this.#components;
+    const { logger } = this.#components;
     const { signal } = this.#closing;
-    const { done } = await this.#usage.load(this.#index, () => timers.sleep(COUNTING_PAUSE_MS, signal));
+    const { done } = await this.#usage.load(this.#index, () => this.#pause());
     this.#counting = done.then(
       () => this.#compaction.kick(),
       (error: unknown) => {
@@ -214,6 +221,10 @@ class SegmentStore implements BlockStore {
         }
       },
     );
+  }
+
+  #pause(): Promise<void> {
+    return this.#components.timers.sleep(COUNTING_PAUSE_MS, this.#closing.signal);
   }
 
   put(block: HashedBlock | StoredBlock, uploadedAt = 0, replaces = false): Promise<{ existed: boolean }> {
@@ -283,6 +294,7 @@ class SegmentStore implements BlockStore {
         } catch (error) {
           // The block may have moved between the lookup in the index and the read.
           const moved = last?.segment !== entry.segment || last.offset !== entry.offset;
+          if (!moved) this.#inspection.suspect(entry.segment);
           if (!moved || attempt >= READ_ATTEMPTS_MAX || !(error instanceof BlockStoreError)) throw error;
           last = entry;
         }
@@ -311,10 +323,39 @@ class SegmentStore implements BlockStore {
     return this.#gate.reading(() => this.#index.list(after, until, limit));
   }
 
+  listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage> {
+    return this.#gate.reading(async () => {
+      await this.#counting;
+      if (!this.#usage.complete) throw new BlockStoreError('io', 'the index could not be counted');
+      return await this.#diskOrder.page(cursor, limit);
+    });
+  }
+
+  position(job: string): Promise<Uint8Array | undefined> {
+    return this.#gate.reading(() => this.#index.position(job));
+  }
+
+  setPosition(job: string, position: Uint8Array): Promise<void> {
+    return this.#gate.reading(() => this.#index.setPosition(job, position));
+  }
+
+  makeRoom(content: StoredContent): Promise<boolean> {
+    const bytes = recordSize(RECORD_PUT, { length: content.length, compressedLength: content.bytes.length });
+    return this.#gate.reading(async () => {
+      for (;;) {
+        const missingBytes = bytes - (await this.#space.available(bytes)) + this.#space.lacking;
+        if (missingBytes <= 0) return true;
+        if (missingBytes > this.#dead.reclaimableBytes || !(await this.#compaction.freeSegment()))
+          return false;
+      }
+    });
+  }
+
   reclaim(): Promise<void> {
     return this.#gate.reading(async () => {
       await this.#counting;
       await this.#compaction.reclaim();
+      if (this.#closing.signal.aborted) throw new BlockStoreError('closed', 'block store is closed');
     });
   }
 
@@ -339,13 +380,15 @@ class SegmentStore implements BlockStore {
     return this.#gate.reading(async () => {
       const quarantined = await this.#components.files.quarantined();
       const availableBytes = await this.#space.available(Number.POSITIVE_INFINITY);
-      const { fileBytes, sizes } = this.#writer;
-      const headerBytes = sizes.size * SEGMENT_HEADER_BYTES;
+      // Other programs fill the disk too, and the reports of the node are its regular measurement.
+      this.#compaction.spaceMeasured();
       return {
         ...this.#counters(),
         liveBytes: this.#usage.complete ? this.#usage.liveBytes : this.#storedBytes,
-        fileBytes,
-        deadBytes: this.#usage.complete ? Math.max(0, fileBytes - headerBytes - this.#usage.liveBytes) : 0,
+        fileBytes: this.#writer.fileBytes,
+        deadBytes: this.#dead.deadBytes,
+        reclaimableBytes: this.#dead.reclaimableBytes,
+        compaction: this.#compaction.status(),
         capacityBytes: this.#space.capacityBytes,
         availableBytes,
         diskAvailableBytes: this.#space.availableOnDisk,

@@ -6,6 +6,7 @@ export class SegmentUsage {
   readonly #live = new Map<number, number>();
   /** End of the last record in each segment that has been live. Dead records do not lower it. */
   readonly #ends = new Map<number, number>();
+  readonly #blocks = new Map<number, number>();
   liveBytes = 0;
   blocks = 0;
   /** Bytes of the content of all blocks. */
@@ -15,6 +16,11 @@ export class SegmentUsage {
 
   live(segment: number): number {
     return this.#live.get(segment) ?? 0;
+  }
+
+  /** Blocks whose content lies in the segment. */
+  blocksIn(segment: number): number {
+    return this.#blocks.get(segment) ?? 0;
   }
 
   /** Segments that the index refers to, with the least size of their files. */
@@ -52,10 +58,12 @@ export class SegmentUsage {
   removed(segment: number): void {
     this.#live.delete(segment);
     this.#ends.delete(segment);
+    this.#blocks.delete(segment);
   }
 
   #count(entry: IndexEntry, sign: 1 | -1): void {
     this.blocks += sign;
+    this.#blocks.set(entry.segment, this.blocksIn(entry.segment) + sign);
     this.storedBytes += sign * entry.length;
     if (sign > 0) {
       const end = entry.offset + RECORD_HEADER_BYTES + storedLength(entry);
@@ -71,4 +79,5 @@ export class SegmentUsage {
   }
 }
 
-const PAUSE_ENTRIES = 4096;
+/** A scan of the index runs on the event loop, so it pauses after so many entries. */
+export const PAUSE_ENTRIES = 4096;

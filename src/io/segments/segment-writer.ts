@@ -129,6 +129,11 @@ export class SegmentWriter {
     return this.#segments.has(segment);
   }
 
+  /** The highest number that a segment has had. */
+  get lastSegment(): number {
+    return this.#lastSegment;
+  }
+
   get active(): number | undefined {
     return this.#active?.number;
   }

@@ -9,3 +9,9 @@ export function storeError(error: unknown): BlockStoreError {
     cause: error,
   });
 }
+
+/** True if this process lacks descriptors or memory. The error then says nothing about the file. */
+export function isOfProcess(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'EMFILE' || code === 'ENFILE' || code === 'ENOMEM';
+}

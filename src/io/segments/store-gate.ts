@@ -14,16 +14,6 @@ export class StoreGate {
     this.#closing = closing;
   }
 
-  /** Changes under way. */
-  get changes(): number {
-    return this.#busy.size;
-  }
-
-  /** Reads under way. */
-  get reads(): number {
-    return this.#reads;
-  }
-
   async changesDone(): Promise<void> {
     while (this.#busy.size > 0) await Promise.all(this.#busy.values());
   }

@@ -14,6 +14,7 @@ export class Absences {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #delayMs: number;
   #absent = new Map<string, Absence>();
+  #living: ReadonlySet<string> = new Set();
   #ringChangedMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, 'nowMs'>, delayMs: number) {
@@ -28,10 +29,18 @@ export class Absences {
   /** Returns true if a further node has gone. Then some blocks may be down to one copy. */
   update(nodes: readonly BlockNodeState[]): boolean {
     const before = this.#absent;
+    this.#living = new Set(
+      nodes.flatMap((node) => (node.alive && takesBlocks(node) ? (node.info?.id ?? []) : [])),
+    );
     const dead = nodes.flatMap((node) => (node.alive || !takesBlocks(node) ? [] : (node.info?.id ?? [])));
     const sinceMs = this.#clock.nowMs();
     this.#absent = new Map(dead.map((id) => [id, before.get(id) ?? { sinceMs, replaced: false }]));
     return this.#pending().length > 1 && dead.some((id) => !before.has(id));
+  }
+
+  /** True if the registry still has reports of the node. */
+  isAlive(nodeId: string): boolean {
+    return this.#living.has(nodeId);
   }
 
   /**

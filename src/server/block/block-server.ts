@@ -1,12 +1,10 @@
-import { Semaphore } from '../../base/async.ts';
+import { Semaphore, settlesWithin } from '../../base/async.ts';
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
 import {
   BLOCK_SIZE_BYTES_MAX,
   GC_GRACE_MS_DEFAULT,
   RECONCILE_INTERVAL_GRACES,
   REPLICAS_DEFAULT,
-  SCRUB_BYTES_PER_SECOND_DEFAULT,
-  SCRUB_INTERVAL_MS_DEFAULT,
   VIRTUAL_NODES_DEFAULT,
 } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
@@ -18,6 +16,8 @@ import { type MemoryShares, ROOMY_SHARES } from '../../core/memory/shares.ts';
 import type { Lineage } from '../../core/namespace/cluster-copies.ts';
 import { blockRequest } from '../../core/rules/block.ts';
 import { textOf } from '../../core/rules/rule.ts';
+import { repairRates, scrubRates } from '../../core/space/job-rates.ts';
+import type { GarbageRequest } from '../../gen/ringfs/v1/admin.ts';
 import {
   BlockErrorCode,
   type BlockReply,
@@ -30,8 +30,10 @@ import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace
 import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
+import { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { JobPace } from '../../ports/long-job.ts';
 import type { ReplyMemory, RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
 import type { BlockContext } from './context.ts';
 import { ExcessReplicas } from './excess-replicas.ts';
@@ -43,10 +45,9 @@ import { LocalBlocks } from './local-blocks.ts';
 import { Reconcile, type ReconcileComponents } from './reconcile.ts';
 import { RegistryView } from './registry-view.ts';
 import { Repair } from './repair.ts';
-import { RepairRate } from './repair-rate.ts';
 import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
-import { Scrub, type ScrubOptions } from './scrub.ts';
+import { Scrub } from './scrub.ts';
 import type { TierOptions } from './tiers/parts.ts';
 import { type TierAdapters, Tiers } from './tiers/tiers.ts';
 import { errorReply, expectedErrorReply, outcomeOf } from './wire.ts';
@@ -63,6 +64,8 @@ export interface BlockServerComponents {
   readonly buffers?: Buffers;
   /** Without them, the node knows only copies. */
   readonly tiers?: TierAdapters | undefined;
+  /** The one that the store has, so that compaction gives way too. Default: a new one. */
+  readonly waits?: ClientWaits;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -81,14 +84,14 @@ export interface BlockServerOptions extends Omit<TierOptions, 'scrub'> {
   readonly virtualNodes?: number;
   /** Failure domain: nodes with the same name can fail together. */
   readonly domain?: string | undefined;
-  /** Rate at which repair sends while clients are served. */
-  readonly repairBytesPerSecond?: number;
+  /** The least rate at which repair sends. Default: see `repairRates`. */
+  readonly repairBytesPerSecond?: number | undefined;
   /** Repair waits so long for a node to come back, unless a block has one copy left. Default 0. */
   readonly repairDelayMs?: number;
-  /** Pause between two passes of the scrubber. */
-  readonly scrubIntervalMs?: number;
-  /** Rate at which the scrubber reads. */
-  readonly scrubBytesPerSecond?: number;
+  /** Pause between two passes of the scrubber. Default: a pass begins each week. */
+  readonly scrubIntervalMs?: number | undefined;
+  /** Rate at which the scrubber reads. Default: see `scrubRates`. */
+  readonly scrubBytesPerSecond?: number | undefined;
   /** Pause between two walks that look for unreferenced copies. */
   readonly reconcileIntervalMs?: number;
   /** Refuse puts until the first `setRegistry`. Default false, for tests without a registry. */
@@ -98,10 +101,19 @@ export interface BlockServerOptions extends Omit<TierOptions, 'scrub'> {
   readonly memory?: MemoryShares;
 }
 
-const scrubOptionsOf = (options: BlockServerOptions): ScrubOptions => ({
-  intervalMs: options.scrubIntervalMs ?? SCRUB_INTERVAL_MS_DEFAULT,
-  bytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND_DEFAULT,
-});
+/** `size`: the bytes of this node's blocks and fragments, and the number of living nodes. */
+function pacesOf(
+  { timers, waits = new ClientWaits(timers) }: BlockServerComponents,
+  { repairBytesPerSecond, scrubBytesPerSecond }: BlockServerOptions,
+  size: { readonly bytes: () => number; readonly nodes: () => number },
+): { waits: ClientWaits; rateLimiter: JobPace; scrubPace: JobPace } {
+  const c = { timers, waits };
+  return {
+    waits,
+    rateLimiter: new JobPace(c, () => repairRates(size.bytes(), size.nodes(), repairBytesPerSecond)),
+    scrubPace: new JobPace(c, () => scrubRates(size.bytes(), scrubBytesPerSecond)),
+  };
+}
 
 const bringsContent = ({ $case, value }: RequestBody): boolean =>
   $case === 'put' || ($case === 'fragments' && value.body?.$case === 'put');
@@ -113,6 +125,8 @@ export class BlockServer {
   readonly #reconcile: Reconcile | undefined;
   readonly #context: BlockContext;
   readonly #requests = new RequestStats();
+  /** The last call of `reclaim`. It stays after its end, so that a caller learns of a failure. */
+  #reclaiming: Promise<void> | undefined;
   #state: 'new' | 'running' | 'stopped' = 'new';
 
   constructor(components: BlockServerComponents, options: BlockServerOptions) {
@@ -122,7 +136,13 @@ export class BlockServer {
     const { storeBytes, replyBytes } = options.memory ?? ROOMY_SHARES;
     const replicas = options.replicas ?? REPLICAS_DEFAULT;
     const positions = virtualPositions(nodeId, options.virtualNodes ?? VIRTUAL_NODES_DEFAULT);
-    const local = new LocalBlocks({ store, workers, buffers, logger });
+    const local = new LocalBlocks({
+      store,
+      workers,
+      buffers,
+      logger,
+      onPut: (id): void => repair.blockPut(id),
+    });
     const pool = new BlockNodePool(
       { connector, timers, random, logger },
       {
@@ -138,10 +158,11 @@ export class BlockServer {
       { pool, timers, logger },
       { nodeId, address, positions, replicas, seeds, avoids, onChange: () => this.#ringChanged() },
     );
-    const rateLimiter = new RepairRate(timers, options.repairBytesPerSecond);
+    const bytes = (): number => local.storedBytes + (this.tiers?.held.bytes ?? 0);
+    const paces = pacesOf(components, options, { bytes, nodes: () => registry.living });
     const registry = new RegistryView({ logger }, { nodeId, replicas, lineage: options.lineage });
-    const scrubOptions = scrubOptionsOf(options);
-    const shared = { ring, pool, local, workers, rateLimiter, timers, logger };
+    const scrubOptions = { intervalMs: options.scrubIntervalMs };
+    const shared = { ring, pool, local, workers, ...paces, timers, logger };
     const tiers =
       components.tiers &&
       new Tiers(
@@ -156,10 +177,7 @@ export class BlockServer {
       { ...shared, registry },
       { nodeId, replicas, graceMs: options.excessGraceMs ?? EXCESS_GRACE_MS_DEFAULT },
     );
-    const scrub = new Scrub(
-      { local, repair, timers, random, logger, joined: () => ring.joined },
-      scrubOptions,
-    );
+    const scrub = new Scrub({ ...shared, repair, joined: () => ring.joined }, scrubOptions);
     this.#reconcile =
       components.reconcile &&
       new Reconcile(
@@ -171,7 +189,7 @@ export class BlockServer {
       { nodeId, replicas, storeBytes, awaitRegistry: options.awaitRegistry ?? false },
     );
     const own = { nodeId, address, clusterId, domain, replicas };
-    const parts = { ring, local, registry, replication, repair, excess, scrub, tiers, rateLimiter };
+    const parts = { ring, local, registry, replication, repair, excess, scrub, tiers, waits: paces.waits };
     this.#context = {
       ...own,
       ...parts,
@@ -271,12 +289,22 @@ export class BlockServer {
     return { placedAt: this.#context.registry.placedAt, drain, refusedPuts: this.#context.local.refusedPuts };
   }
 
-  /** Frees the space of deleted blocks, looks for unreferenced copies. Throws BlockStoreError. */
-  async reclaim(): Promise<void> {
-    this.#reconcile?.kick();
-    // The status tells of a failure.
-    void this.tiers?.sweep().catch(() => undefined);
-    await this.#components.store.reclaim();
+  /**
+   * Frees the space of deleted blocks, and looks for unreferenced copies. Resolves with false if
+   * that goes on after `waitMs`. A call with `resumes` then waits again. Throws BlockStoreError.
+   */
+  async reclaim({ waitMs, resumes }: Pick<GarbageRequest, 'waitMs' | 'resumes'> = {}): Promise<boolean> {
+    const { store, timers } = this.#components;
+    if (resumes !== true || this.#reclaiming === undefined) {
+      this.#reconcile?.kick();
+      // The status tells of a failure.
+      void this.tiers?.sweep().catch(() => undefined);
+      this.#reclaiming = store.reclaim();
+    }
+    const reclaiming = this.#reclaiming;
+    if (waitMs !== undefined && !(await settlesWithin(reclaiming, waitMs, timers))) return false;
+    await reclaiming;
+    return true;
   }
 
   /** Leaves the ring and ends all work. The blocks stay on the disk. */

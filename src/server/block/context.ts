@@ -1,11 +1,11 @@
 import type { Semaphore } from '../../base/async.ts';
 import type { Buffers } from '../../base/buffer-pool.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
+import type { ClientWaits } from '../../ports/client-waits.ts';
 import type { ExcessReplicas } from './excess-replicas.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { Repair } from './repair.ts';
-import type { RepairRate } from './repair-rate.ts';
 import type { Replication } from './replication.ts';
 import type { RingDriver } from './ring-driver.ts';
 import type { Scrub } from './scrub.ts';
@@ -24,7 +24,7 @@ export interface BlockContext {
   readonly scrub: Scrub;
   readonly tiers: Tiers | undefined;
   readonly registry: RegistryView;
-  readonly rateLimiter: RepairRate;
+  readonly waits: ClientWaits;
   /** Copies of each block. */
   readonly replicas: number;
   /** Failure domain of this node. */

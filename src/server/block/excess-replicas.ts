@@ -6,6 +6,7 @@ import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
+import type { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import {
   EXCESS_DROP_PAUSE_BUSY_MS,
@@ -21,7 +22,6 @@ import type { LocalBlocks } from './local-blocks.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
 import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
 import type { RegistryView } from './registry-view.ts';
-import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { pagesOf, pauseAfterWalkMs } from './walk.ts';
 
@@ -29,7 +29,7 @@ export interface ExcessReplicasComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
   readonly registry: RegistryView;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RepairRate;
+  readonly waits: ClientWaits;
   readonly timers: Timers;
 }
 
@@ -115,7 +115,7 @@ export class ExcessReplicas extends Chore {
 
   /** Resolves with the pause before the next walk. */
   async #walk(): Promise<number> {
-    const { rateLimiter, timers, logger } = this.#c;
+    const { waits, timers, logger } = this.#c;
     const view = this.#view;
     const walkStartMs = timers.nowMs();
     let dropped = 0;
@@ -123,10 +123,12 @@ export class ExcessReplicas extends Chore {
     let droppingMs = 0;
     for await (const candidates of this.#candidates()) {
       const startMs = timers.nowMs();
+      // A drop sends no blocks. The pauses below are its pace.
+      waits.jobWorks();
       const gone = await this.#dropPage(candidates, view);
       dropped += gone;
       left += candidates.length - gone;
-      const pauseMs = rateLimiter.busy ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
+      const pauseMs = waits.share < 1 ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
       await timers.sleep(pauseMs, this.signal);
       if (gone > 0) droppingMs += timers.nowMs() - startMs;
     }

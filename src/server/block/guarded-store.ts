@@ -1,6 +1,7 @@
 import { shareListener } from '../../base/abort.ts';
 import { raceAbort, settlesWithin } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
+import type { DiskCursor } from '../../gen/ringfs/v1/block.ts';
 import { type DiskHealth, DiskState, DiskUse } from '../../gen/ringfs/v1/health.ts';
 import {
   type BlockEntry,
@@ -9,6 +10,7 @@ import {
   BlockStoreError,
   type BlockStoreStats,
   type DeleteOutcome,
+  type DiskPage,
   type HashedBlock,
   type LeafRange,
   type Leaves,
@@ -104,6 +106,24 @@ export class GuardedStore implements BlockStore {
     return this.#change((store) => store.delete(id, before));
   }
 
+  /** A failing disk ends the wait, as it ends a put. */
+  makeRoom(content: StoredContent): Promise<boolean> {
+    return raceAbort(
+      this.#read(async (store) => (await store.makeRoom?.(content)) ?? false),
+      this.#working.signal,
+    );
+  }
+
+  /** It does not count as a write that has succeeded, because it is not synced. */
+  setPosition(job: string, position: Uint8Array): Promise<void> {
+    if (this.refusal !== undefined) return Promise.reject(this.#refused());
+    return this.#read((store) => store.setPosition(job, position));
+  }
+
+  position(job: string): Promise<Uint8Array | undefined> {
+    return this.#read((store) => store.position(job));
+  }
+
   reclaim(): Promise<void> {
     return this.#change((store) => store.reclaim());
   }
@@ -136,11 +156,12 @@ export class GuardedStore implements BlockStore {
     return this.#read((store) => store.stat(ids));
   }
 
-  /** The index is scanned on the event loop, so a silent disk could stop the whole process. */
   list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]> {
-    const { condition } = this.#c.disk;
-    if (condition === 'silent' || condition === 'hung') return Promise.reject(this.#refused());
-    return this.#read((store) => store.list(after, until, limit));
+    return this.#scan((store) => store.list(after, until, limit));
+  }
+
+  listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage> {
+    return this.#scan((store) => store.listInDiskOrder(cursor, limit));
   }
 
   /** Never rejects, and never waits long. If the disk does not tell, these are its last figures. */
@@ -197,6 +218,14 @@ export class GuardedStore implements BlockStore {
       }
       throw error;
     }
+  }
+
+  /** The index is scanned on the event loop, so a silent disk could stop the whole process. */
+  #scan<T>(scan: (store: BlockStore) => Promise<T>): Promise<T> {
+    const { condition } = this.#c.disk;
+    return condition === 'silent' || condition === 'hung'
+      ? Promise.reject(this.#refused())
+      : this.#read(scan);
   }
 
   async #read<T>(read: (store: BlockStore) => Promise<T>): Promise<T> {

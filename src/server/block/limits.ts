@@ -1,5 +1,5 @@
 import type { QueueLimits } from '../../base/async.ts';
-import { MIB } from '../../base/limits.ts';
+import { KIB, MIB } from '../../base/limits.ts';
 import { ROOMY_SHARES } from '../../core/memory/shares.ts';
 
 // Ring of block nodes -----------------------------------------------------------------------------
@@ -45,6 +45,8 @@ export const BLOCK_PUT_QUEUE: QueueLimits = {
  * Reports and the status wait so long for the figures of the store. Then they take the last ones.
  */
 export const STORE_STATS_WAIT_MS = 1_000;
+/** A put tries again so often after compaction has made room, because other puts may take it. */
+export const PUT_ROOM_ATTEMPTS_MAX = 64;
 /** After so many failed writes in a row, the store is opened again. */
 export const STORE_FAILED_WRITES_MAX = 3;
 /** A store that takes longer to open again counts as a failed disk. */
@@ -55,22 +57,20 @@ export const STORE_REOPEN_PAUSE = { minMs: 500, maxMs: 30_000 } as const;
 // Repair and draining -----------------------------------------------------------------------------
 /** Blocks that are known to lack a copy. The next walk over all blocks finds the others. */
 export const REPAIR_QUEUE_MAX = 65_536;
-/** Blocks that repair copies at a time. They have at most 16 MiB, which leaves room for clients. */
-export const REPAIR_COPIES_IN_FLIGHT_MAX = 4;
+/** Bytes that repair copies at a time. That leaves room for clients. */
+export const REPAIR_BYTES_IN_FLIGHT_MAX = 16 * MIB;
+/** A smaller block counts as this much. So up to 64 of them share a sync of their new owner. */
+export const REPAIR_COPY_BYTES_MIN = 256 * KIB;
 /** Blocks that are compared with the other owners at a time, and the pause after each page. */
 export const REPAIR_PAGE_BLOCKS = 512;
 export const REPAIR_PAGE_PAUSE_MS = 20;
-/**
- * Repair sends at so many times its rate, unless the node has served clients in the last
- * REPAIR_GIVES_WAY_MS.
- */
-export const REPAIR_IDLE_FACTOR = 4;
-export const REPAIR_GIVES_WAY_MS = 1000;
 /** Pause between two walks of a draining node; at least the time that the last one compared. */
 export const DRAIN_WALK_INTERVAL_MS = 1000;
 /** Delay of a walk after the last change of the ring, and the pause between two walks. */
 export const REPAIR_DEBOUNCE_MS = 2000;
 export const REPAIR_INTERVAL_MS = 60_000;
+/** Pause before repair looks again whether the registry agrees that a node has gone. */
+export const REPAIR_DISPUTE_PAUSE_MS = 250;
 /**
  * Pause before blocks are tried again that could not be copied. It is at least four times the
  * duration of the last try, because a full node will refuse them again.
@@ -88,14 +88,14 @@ export const EXCESS_GRACE_MS_DEFAULT = 30_000;
 export const EXCESS_INTERVAL_MS = 60_000;
 /**
  * Blocks that are listed or dropped at the same time. A pause follows each page. It is longer after
- * a drop, and longest while clients are served. With 2 s for the registry, at most 250 blocks a
+ * a drop, and longest while clients wait longer. With 2 s for the registry, at most 250 blocks a
  * second are dropped, or 70.
  */
 export const EXCESS_PAGE_BLOCKS = 512;
 /**
  * Bytes of the blocks that are dropped at the same time. Before the answer, their owners read and
  * hash one copy of each, which takes a slow disk a second or two. With the pauses this is 30 MiB a
- * second, or 10 while clients are served.
+ * second, or 10 while clients wait longer.
  */
 export const EXCESS_PAGE_BYTES = 64 * MIB;
 export const EXCESS_PAGE_PAUSE_MS = 20;
@@ -115,4 +115,13 @@ export const SCRUB_INSPECT_INTERVAL_MS = 60_000;
 export const SCRUB_START_DELAY_MS = 5_000;
 /** Lost blocks of a damaged file that are healed before the files are checked again. */
 export const SCRUB_LOST_BLOCKS_MAX = 8_192;
-export const SCRUB_PAGE_BLOCKS = 256;
+/** Blocks that are listed at a time. A restart repeats at most one such page. */
+export const SCRUB_PAGE_BLOCKS = 32;
+/** A page without a live block counts as a read of this size. */
+export const SCRUB_EMPTY_PAGE_BYTES = 64 * KIB;
+/** At its full rate, the scrubber checks no more blocks than this. Each one costs CPU time. */
+export const SCRUB_BLOCKS_PER_SECOND_MAX = 2_000;
+/** By default, a pass begins this long after the last one began. */
+export const SCRUB_PERIOD_MS = 7 * 24 * 3_600_000;
+/** By default, the pause before the first pass of a node, and after a pass that took its period. */
+export const SCRUB_PAUSE_MS_MIN = 3_600_000;

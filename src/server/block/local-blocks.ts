@@ -1,11 +1,13 @@
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
+import { storedBlock } from '../../content/compressed-block.ts';
 import type { DeleteReply } from '../../gen/ringfs/v1/block.ts';
 import {
   type BlockEntry,
   type BlockStore,
   BlockStoreError,
+  type BlockStoreStats,
   type DeleteOutcome,
   type HashedBlock,
   type StoredBlock,
@@ -13,7 +15,7 @@ import {
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DropGuard } from './drop-guard.ts';
-import { BAD_COPIES_MAX } from './limits.ts';
+import { BAD_COPIES_MAX, PUT_ROOM_ATTEMPTS_MAX } from './limits.ts';
 
 type PutOutcome = 'new' | 'existed' | 'replaced';
 
@@ -23,12 +25,15 @@ export class LocalBlocks {
   readonly #workers: BlockWorkers;
   readonly #buffers: Buffers;
   readonly #logger: Logger;
+  readonly #onPut: ((id: BlockId) => void) | undefined;
   /** Copies that did not match their hash, since the start. */
   corruptFound = 0;
   /** Bad copies that were replaced because the block was put again. */
   replaced = 0;
   /** Puts that lacked space, since the start. History gives way to them. */
   refusedPuts = 0;
+  /** As of the last call of `stats`. The rates of jobs follow from it. */
+  storedBytes = 0;
   /** Copies that `collect` has deleted since the start. */
   readonly deleted = { blocks: 0, bytes: 0 };
   /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
@@ -42,7 +47,10 @@ export class LocalBlocks {
     readonly workers?: BlockWorkers;
     readonly buffers?: Buffers;
     readonly logger: Logger;
+    /** Called when `put` has stored a block, or has found it. */
+    readonly onPut?: (id: BlockId) => void;
   }) {
+    this.#onPut = components.onPut;
     this.#workers = components.workers ?? NO_WORKERS;
     this.#buffers = components.buffers ?? NO_POOL;
     this.store = components.store;
@@ -52,6 +60,12 @@ export class LocalBlocks {
   /** Copies that are known to be bad and not replaced yet. */
   get badCopies(): number {
     return this.#bad.size;
+  }
+
+  async stats(): Promise<BlockStoreStats> {
+    const stats = await this.store.stats();
+    this.storedBytes = stats.storedBytes;
+    return stats;
   }
 
   badIds(): BlockId[] {
@@ -127,6 +141,7 @@ export class LocalBlocks {
     try {
       const outcome = await this.#putInTurn(block, uploadedAt);
       if (outcome === 'replaced') this.replaced++;
+      this.#onPut?.(block.id);
       return { existed: outcome === 'existed' };
     } catch (error) {
       if (error instanceof BlockStoreError && error.code === 'no-space') this.refusedPuts++;
@@ -144,10 +159,23 @@ export class LocalBlocks {
     const { id } = block;
     return this.drops.use([id], async () => {
       while (this.#putting.has(id)) await this.#putting.get(id)?.catch(() => {});
-      const putting = this.#put(block, uploadedAt).finally(() => this.#putting.delete(id));
+      const putting = this.#putWithRoom(block, uploadedAt).finally(() => this.#putting.delete(id));
       this.#putting.set(id, putting);
       return await putting;
     });
+  }
+
+  /** The node reports reclaimable space as free, so a put waits for it. */
+  async #putWithRoom(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#put(block, uploadedAt);
+      } catch (error) {
+        const isFull = error instanceof BlockStoreError && error.code === 'no-space';
+        if (!isFull || attempt >= PUT_ROOM_ATTEMPTS_MAX) throw error;
+        if ((await this.store.makeRoom?.(storedBlock(block))) !== true) throw error;
+      }
+    }
   }
 
   async #put(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {

@@ -19,10 +19,15 @@ export class OwnersInOrder {
 
   /** Throws BlockRequestError UNAVAILABLE. */
   async of(id: BlockId): Promise<readonly Member[]> {
+    return (await this.rangeOf(id)).owners;
+  }
+
+  /** The same object for successive blocks of one range. Throws like `of`. */
+  async rangeOf(id: BlockId): Promise<DoneAnswer> {
     const key = toPosition(id);
     if (this.#range === undefined || !isInRange(this.#range.rangeStart, key, this.#range.rangeEnd)) {
       this.#range = await this.#ring.lookup(key, this.#replicas);
     }
-    return this.#range.owners;
+    return this.#range;
   }
 }

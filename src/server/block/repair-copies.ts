@@ -2,22 +2,28 @@ import { Semaphore } from '../../base/async.ts';
 import { fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import { putRequest, storedContent } from '../../content/compressed-block.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { BAD_COPIES_MAX, REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
+import type { JobPace } from '../../ports/long-job.ts';
+import {
+  BAD_COPIES_MAX,
+  REPAIR_BYTES_IN_FLIGHT_MAX,
+  REPAIR_COPY_BYTES_MIN,
+  REPAIR_RETRY_MS,
+} from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
-import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
 
 export interface RepairComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RepairRate;
+  readonly rateLimiter: JobPace;
   /** Those of the blocks that a tier has, and that need no copies. Never rejects. */
   readonly replaced?: ((ids: readonly BlockId[]) => Promise<ReadonlySet<BlockId>>) | undefined;
   readonly timers: Timers;
@@ -35,10 +41,12 @@ export class RepairCopies extends PeerCopies {
   readonly #components: RepairComponents;
   readonly #options: RepairOptions;
   readonly #signal: AbortSignal;
-  readonly #copying = new Semaphore(REPAIR_COPIES_IN_FLIGHT_MAX);
+  readonly #copying = new Semaphore(REPAIR_BYTES_IN_FLIGHT_MAX);
   readonly #healing = new Map<BlockId, Promise<boolean>>();
   /** Owners that have refused a copy for lack of space. They get none before this time. */
   readonly #fullUntilMs = new Map<string, number>();
+  /** Owners that have taken their last copy. Only they get many small ones at a time. */
+  readonly #taking = new Set<string>();
   /** Copies made since the start, on this node or on others. */
   repaired = 0;
   sent = { blocks: 0, bytes: 0 };
@@ -59,7 +67,7 @@ export class RepairCopies extends PeerCopies {
     if (this.#healing.size >= BAD_COPIES_MAX) return this.#healing.get(id) ?? Promise.resolve(false);
     return getOrInsert(this.#healing, id, () =>
       this.#copying
-        .run(() => this.#heal(id))
+        .run(() => this.#heal(id), BLOCK_SIZE_BYTES_MAX)
         .catch((error: unknown) => {
           // The status tells of a full disk, on which the log may lie too.
           const level = error instanceof BlockStoreError && error.code === 'no-space' ? 'debug' : 'warn';
@@ -78,7 +86,10 @@ export class RepairCopies extends PeerCopies {
   /** Resolves with whether the owner lacks nothing now. Never rejects. */
   async copyTo(member: Member, id: BlockId, length: number): Promise<boolean> {
     try {
-      return await this.#copying.run(() => this.#send(member, id, length));
+      const weight = this.#taking.has(member.nodeId)
+        ? Math.max(REPAIR_COPY_BYTES_MIN, length)
+        : BLOCK_SIZE_BYTES_MAX;
+      return await this.#copying.run(() => this.#send(member, id, length), weight);
     } catch (error) {
       const { logger } = this.#components;
       logger.debug({ err: error, block: id, to: member.nodeId }, 'repair could not send a copy');
@@ -108,6 +119,8 @@ export class RepairCopies extends PeerCopies {
     const rest = { blockId: fromHex(id), replicate: false, uploadedAt: entry?.uploadedAt };
     const put = putRequest(storedContent(block), rest);
     const reply = await pool.call(member.address, put, { lane: 'data', signal });
+    if (reply.$case === 'put') this.#taking.add(member.nodeId);
+    else this.#taking.delete(member.nodeId);
     if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
       if (!this.#fullUntilMs.has(member.nodeId)) {
         logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');

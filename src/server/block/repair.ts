@@ -2,15 +2,18 @@ import { totalLength } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Member } from '../../core/chord/types.ts';
-import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
+import type { JobStatus, RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import { Chore } from '../../ports/chore.ts';
+import { JobProgress } from '../../ports/long-job.ts';
 import { Absences } from './absences.ts';
+import { CheckedRanges } from './checked-ranges.ts';
 import { type Amount, WalkProgress } from './drain.ts';
 import {
   DRAIN_WALK_INTERVAL_MS,
   REPAIR_DEBOUNCE_MS,
+  REPAIR_DISPUTE_PAUSE_MS,
   REPAIR_INTERVAL_MS,
   REPAIR_PAGE_BLOCKS,
   REPAIR_PAGE_PAUSE_MS,
@@ -20,7 +23,8 @@ import {
 import { OwnersInOrder } from './owners-in-order.ts';
 import type { Presence } from './peer-copies.ts';
 import { type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
-import { pagesOf, pauseAfterWalkMs } from './walk.ts';
+import type { DoneAnswer } from './ring-driver.ts';
+import { fractionOf, pauseAfterWalkMs } from './walk.ts';
 import { isRefusal } from './wire.ts';
 
 interface Copy {
@@ -30,6 +34,7 @@ interface Copy {
 
 interface PageBlock extends Copy {
   readonly owners: readonly Member[];
+  readonly range: DoneAnswer;
 }
 
 interface Outcome {
@@ -51,8 +56,9 @@ interface PageOutcome {
 
 /**
  * Brings each block of this node to all of its owners. It walks over the blocks of this node every
- * minute, and after a change of the ring. It asks the other owners which of the blocks they have,
- * and sends what they lack. It also replaces bad copies of this node by good ones from other nodes.
+ * minute, and over the ranges with new owners after a change of the ring. It asks the other owners
+ * which of the blocks they have, and sends what they lack. It also replaces bad copies of this node
+ * by good ones from other nodes.
  */
 export class Repair extends Chore {
   readonly #components: RepairComponents;
@@ -70,8 +76,13 @@ export class Repair extends Chore {
   /** The next walk copies only the blocks that are down to one copy. */
   #urgent = false;
   #walkDueMs: number;
+  /** The walk that follows a change of the ring. */
+  #changeDueMs = Number.POSITIVE_INFINITY;
+  readonly #ranges = new CheckedRanges();
   #retryDueMs = Number.POSITIVE_INFINITY;
   readonly #progress = new WalkProgress();
+  /** Of the last walk that has begun. Its blocks are spread evenly, and so are the missing copies. */
+  #job: JobProgress | undefined;
   /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
   #ownersExpected = 1;
   /** Reasons to doubt the copies so far, and those that a walk has looked into since. */
@@ -145,6 +156,12 @@ export class Repair extends Chore {
     };
   }
 
+  /** Undefined unless a walk makes copies. */
+  job(): JobStatus | undefined {
+    const isCopying = this.#progress.walking && this.#walkRepairs;
+    return isCopying ? this.#job?.status('repair', this.#components.rateLimiter.isSlowed) : undefined;
+  }
+
   override async stop(): Promise<void> {
     await super.stop();
     await this.#copies.healed();
@@ -153,8 +170,19 @@ export class Repair extends Chore {
   /** Blocks may have new owners. Repeated changes put the walk off. */
   ringChanged(): void {
     this.#absences.ringChanged();
-    this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
+    this.#ranges.ringChanged();
+    this.#putWalksOff(REPAIR_DEBOUNCE_MS);
     this.runAfter(this.#pauseMs);
+  }
+
+  #putWalksOff(delayMs: number): void {
+    this.#changeDueMs = this.#components.timers.nowMs() + delayMs;
+    this.#walkDueMs = Math.max(this.#walkDueMs, this.#changeDueMs);
+  }
+
+  /** This node has stored a block for a client or for another node. */
+  blockPut(id: BlockId): void {
+    this.#ranges.blockPut(id);
   }
 
   /** Owners may lack copies: a node has restarted, or the registry has other owners. */
@@ -197,14 +225,23 @@ export class Repair extends Chore {
   }
 
   get #pauseMs(): number {
-    return Math.min(this.#walkDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
+    return Math.min(this.#walkDueMs, this.#changeDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
   }
 
   async #run(): Promise<number> {
     const { timers } = this.#components;
     if (timers.nowMs() >= this.#retryDueMs) await this.#retry();
-    if (timers.nowMs() >= this.#walkDueMs) await this.#walk();
+    const nowMs = timers.nowMs();
+    if (nowMs >= this.#walkDueMs) await this.#walk(true);
+    else if (nowMs >= this.#changeDueMs) await this.#walkAfterChange();
     return this.#pauseMs;
+  }
+
+  /** A node that the registry still hears may only be slow, so its copies are not replaced yet. */
+  async #walkAfterChange(): Promise<void> {
+    const isDisputed = this.#components.ring.lostNodes().some((id) => this.#absences.isAlive(id));
+    if (isDisputed) this.#putWalksOff(REPAIR_DISPUTE_PAUSE_MS);
+    else await this.#walk(this.#progress.draining || this.#doubts > this.#doubtsSettled);
   }
 
   #interrupted(error: unknown): number {
@@ -262,10 +299,12 @@ export class Repair extends Chore {
     else if (this.#failedMore > 0) this.#scheduleWalk(0);
   }
 
-  async #walk(): Promise<void> {
-    const { local, timers, logger } = this.#components;
+  /** Unless it `isFull`, a walk skips the ranges that have kept their owners since the last one. */
+  async #walk(isFull: boolean): Promise<void> {
+    const { local, ring, timers, logger } = this.#components;
     const startMs = timers.nowMs();
-    this.#walkDueMs = Number.POSITIVE_INFINITY;
+    this.#changeDueMs = Number.POSITIVE_INFINITY;
+    if (isFull) this.#walkDueMs = Number.POSITIVE_INFINITY;
     const doubts = this.#doubts;
     this.#walkRepairs = false;
     const urgent = this.#urgent;
@@ -274,11 +313,14 @@ export class Repair extends Chore {
     let deferredBlocks = 0;
     this.#walkLacksOwners = false;
     const repairedBefore = this.#copies.repaired;
-    const stats = await local.store.stats();
+    const stats = await local.stats();
+    const job = new JobProgress(timers, stats.storedBytes);
+    this.#job = job;
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
     let blocks = 0;
     let copyingMs = 0;
-    for await (const page of pagesOf(local.store, REPAIR_PAGE_BLOCKS)) {
+    const owners = new OwnersInOrder(ring, this.#options.replicas);
+    for await (const page of this.#ranges.pages(local.store, owners, isFull)) {
       blocks += page.length;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
       const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
@@ -287,11 +329,14 @@ export class Repair extends Chore {
       deferredBlocks += deferred;
       failedBlocks += failed;
       this.#progress.page({ blocks: page.length, bytes: totalLength(page) }, left);
+      const reached = page.length === 0 ? 0 : fractionOf(page.at(-1)!.id);
+      job.doneBytes = Math.max(job.doneBytes, Math.floor(reached * job.totalBytes));
       await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
       // A further loss has planned the next walk.
       if (this.#urgent) return this.#progress.abandon();
     }
     this.#progress.end();
+    this.#ranges.end();
     if (this.#walkLacksOwners) {
       // The ring lacks a living node, so this walk has not asked it.
       const pauseMs = pauseAfterWalkMs(timers.nowMs() - startMs, REPAIR_RETRY_MS);
@@ -305,8 +350,15 @@ export class Repair extends Chore {
     this.#planRetry(0);
     const tookMs = timers.nowMs() - startMs;
     const repaired = this.#copies.repaired - repairedBefore;
-    logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
-    const comparingMs = tookMs - copyingMs;
+    logger.info(
+      { blocks, repaired, failed: failedBlocks, tookMs },
+      isFull ? 'walked over all blocks' : 'walked over the ranges with new owners',
+    );
+    if (isFull) this.#planFullWalk(tookMs - copyingMs);
+  }
+
+  #planFullWalk(comparingMs: number): void {
+    const { timers } = this.#components;
     // While this node drains, walks may take half of the time.
     const watched = this.#progress.draining && !this.#progress.done;
     const delayMs = watched
@@ -323,7 +375,10 @@ export class Repair extends Chore {
     const { nodeId } = this.#options;
     const blocks: PageBlock[] = [];
     const owners = new OwnersInOrder(this.#components.ring, this.#options.replicas);
-    for (const { id, length } of copies) blocks.push({ id, length, owners: await owners.of(id) });
+    for (const { id, length } of copies) {
+      const range = await owners.rangeOf(id);
+      blocks.push({ id, length, range, owners: range.owners });
+    }
     const asked = new Map<string, { readonly member: Member; readonly ids: BlockId[] }>();
     for (const { id, owners } of blocks) {
       for (const member of owners) {
@@ -353,6 +408,7 @@ export class Repair extends Chore {
       ),
     );
     const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
+    for (const range of new Set(left.map((block) => block.range))) this.#ranges.lacksCopy(range);
     blocks.forEach(({ id }, i) => {
       if (!outcomes[i]!.failed) this.#failed.delete(id);
       else if (this.#failed.size < REPAIR_QUEUE_MAX) this.#failed.add(id);

@@ -247,6 +247,12 @@ export class RingDriver {
     throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, `${member.nodeId} did not answer a ring lookup`);
   }
 
+  /** The nodes that have dropped out of the ring in the last RING_RECENT_MS, and are not back. */
+  lostNodes(): string[] {
+    this.#expireLost();
+    return [...this.#lost.keys()];
+  }
+
   /** Number of nodes that take blocks and were in the ring in the last RING_RECENT_MS. */
   #recentNodes(): number {
     this.#expireLost();

@@ -1,12 +1,14 @@
+import { totalLength } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { BLOCK_ID_BYTES, KIB } from '../../base/limits.ts';
-import type { Random } from '../../base/random.ts';
-import type { ScrubStatus } from '../../gen/ringfs/v1/block.ts';
-import type { BlockEntry } from '../../ports/block-store.ts';
+import type { JobStatus, ScrubPass, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
+import type { DiskPage } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { JobPace } from '../../ports/long-job.ts';
 import {
+  SCRUB_BLOCKS_PER_SECOND_MAX,
+  SCRUB_EMPTY_PAGE_BYTES,
   SCRUB_INSPECT_INTERVAL_MS,
   SCRUB_LOST_BLOCKS_MAX,
   SCRUB_PAGE_BLOCKS,
@@ -14,108 +16,100 @@ import {
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { Repair } from './repair.ts';
-import { pagesOf } from './walk.ts';
-import { blockIdFromWire, isRefusal } from './wire.ts';
+import { ScrubPasses } from './scrub-passes.ts';
+import { isRefusal } from './wire.ts';
 
 export interface ScrubComponents {
   readonly local: LocalBlocks;
   readonly repair: Pick<Repair, 'heal'>;
+  readonly scrubPace: JobPace;
   readonly timers: Timers;
-  readonly random: Random;
   readonly logger: Logger;
   /** False while no other node can be asked for a good copy. */
   readonly joined: () => boolean;
 }
 
 export interface ScrubOptions {
-  /** Pause before each pass over all blocks. */
-  readonly intervalMs: number;
-  readonly bytesPerSecond: number;
+  /** Pause before each pass over all blocks. Default: a pass begins each week. */
+  readonly intervalMs: number | undefined;
 }
 
-/** The pause after a read. It counts 64 KiB more, because a small read costs a seek too. */
-export const scrubPauseMs = (bytes: number, { bytesPerSecond }: ScrubOptions): number =>
-  ((bytes + 64 * KIB) * 1000) / bytesPerSecond;
-
-interface Pass {
-  blocks: number;
-  bytes: number;
-  bad: number;
-  /** Part of all identifiers that the pass has covered, 0 to 1. */
-  position: number;
+/** Waits for the turn of one block or fragment. */
+export function scrubTurn(pace: JobPace, bytes: number, signal: AbortSignal): Promise<void> {
+  return pace.take(Math.max(bytes, pace.rates.full / SCRUB_BLOCKS_PER_SECOND_MAX), signal);
 }
-
-const NO_PASS: Readonly<Pass> = { blocks: 0, bytes: 0, bad: 0, position: 0 };
 
 /**
  * Finds damaged copies that no reader meets, and has them replaced from other nodes. Every minute
- * it lets the store inspect its files. In a pass it reads and hashes all blocks, slowly. A pass
- * begins at a random identifier. So even if the process restarts before a pass ends, each block has
- * its turn in the long run.
+ * it lets the store inspect some of its files. In a pass it reads and hashes all blocks, in the
+ * order of the disk. A pass goes on after a restart. A block that compaction moves before its turn
+ * is left to the next pass.
  */
 export class Scrub extends Chore {
   readonly #c: ScrubComponents;
-  readonly #options: ScrubOptions;
-  #pass: Pass | undefined;
-  #last = { ...NO_PASS, tookMs: 0, endedSec: 0 };
-  #passes = 0;
+  readonly #passes: ScrubPasses;
+  #ended = 0;
   #found = 0;
   #healed = 0;
   /** Bad copies that the scrubber has found and could not heal yet. */
   readonly #unhealed = new Set<BlockId>();
-  #passDueMs: number;
   #inspectDueMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ScrubComponents, options: ScrubOptions) {
     const failure = (error: unknown): number => this.#interrupted(error);
     // The first inspection comes before the first pass. It heals the blocks of a damaged file
     // together, not one by one.
-    const intervalMs = Math.min(SCRUB_START_DELAY_MS, options.intervalMs);
+    const intervalMs = Math.min(SCRUB_START_DELAY_MS, options.intervalMs ?? SCRUB_START_DELAY_MS);
     super(components, { intervalMs, failure, run: () => this.#run() });
     this.#c = components;
-    this.#options = options;
-    this.#passDueMs = components.timers.nowMs() + options.intervalMs;
+    this.#passes = new ScrubPasses({ ...components, positions: components.local.store }, options.intervalMs);
+  }
+
+  override start(): void {
+    super.start();
+    // The status shows the stored position from the start. The first run meets a failure again.
+    this.#passes.load().catch(() => undefined);
+  }
+
+  override async stop(): Promise<void> {
+    await super.stop();
+    if (this.#passes.present !== undefined) await this.#passes.save();
   }
 
   status(): ScrubStatus {
-    const pass = this.#pass ?? NO_PASS;
+    const { present, last } = this.#passes;
     return {
-      running: this.#pass !== undefined,
-      position: pass.position,
-      passBlocks: pass.blocks,
-      passBytes: pass.bytes,
-      passes: this.#passes,
+      running: present !== undefined,
+      position: present === undefined ? 0 : Math.min(1, present.bytes / Math.max(1, present.totalBytes)),
+      passBlocks: present?.blocks ?? 0,
+      passBytes: present?.bytes ?? 0,
+      passes: this.#ended,
       found: this.#found,
       healed: this.#healed,
-      lastPassBlocks: this.#last.blocks,
-      lastPassBad: this.#last.bad,
-      lastPassTookMs: Math.round(this.#last.tookMs),
-      lastPassEndedSec: this.#last.endedSec,
-      rateBytesPerSecond: this.#options.bytesPerSecond,
+      lastPassBlocks: last?.blocks ?? 0,
+      lastPassBad: last?.bad ?? 0,
+      lastPassTookMs: last?.tookMs ?? 0,
+      lastPassEndedSec: last?.endedSec ?? 0,
+      rateBytesPerSecond: this.#c.scrubPace.bytesPerSecond,
     };
+  }
+
+  /** Undefined between two passes. */
+  job(): JobStatus | undefined {
+    return this.#passes.job(this.#c.scrubPace.isSlowed);
   }
 
   async #run(): Promise<number> {
     const { timers } = this.#c;
+    await this.#passes.load();
     await this.#inspectIfDue();
-    if (timers.nowMs() >= this.#passDueMs) {
-      await this.#passOver().finally(() => {
-        this.#pass = undefined;
-      });
-      this.#passDueMs = timers.nowMs() + this.#options.intervalMs;
-    }
-    return this.#pauseMs;
+    if (timers.nowMs() >= this.#passes.dueMs) await this.#passOver();
+    return Math.min(this.#passes.dueMs, this.#inspectDueMs) - timers.nowMs();
   }
 
   #interrupted(error: unknown): number {
-    const { timers, logger } = this.#c;
-    if (!isRefusal(error)) logger.warn({ err: error }, 'scrub was interrupted');
-    this.#passDueMs = Math.max(this.#passDueMs, timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS);
-    return this.#pauseMs;
-  }
-
-  get #pauseMs(): number {
-    return Math.min(this.#passDueMs, this.#inspectDueMs) - this.#c.timers.nowMs();
+    if (!isRefusal(error)) this.#c.logger.warn({ err: error }, 'scrub was interrupted');
+    return SCRUB_INSPECT_INTERVAL_MS;
   }
 
   async #inspectIfDue(): Promise<void> {
@@ -135,7 +129,7 @@ export class Scrub extends Chore {
 
   /** Tries again to heal known bad copies, then heals blocks that were lost with their files. */
   async #inspect(): Promise<void> {
-    const { local, timers } = this.#c;
+    const { local } = this.#c;
     for (const id of local.badIds()) {
       await this.#c.repair.heal(id);
       this.signal.throwIfAborted();
@@ -150,7 +144,7 @@ export class Scrub extends Chore {
     for (let healed = 1, more = true; more && healed > 0; ) {
       const inspection = await local.store.inspect(SCRUB_LOST_BLOCKS_MAX);
       // The index was rebuilt without a look at the content: read it all now.
-      if (inspection.unread) this.#passDueMs = timers.nowMs();
+      if (inspection.unread) this.#passes.beginAnew();
       const unknown = inspection.lost.filter((id) => !local.isBad(id));
       if (unknown.length > 0) {
         this.#c.logger.error({ blocks: unknown.length }, 'blocks were lost with their files');
@@ -162,35 +156,40 @@ export class Scrub extends Chore {
   }
 
   async #passOver(): Promise<void> {
-    const { local, timers, random, logger } = this.#c;
-    const pass: Pass = { ...NO_PASS };
-    this.#pass = pass;
-    const startMs = timers.nowMs();
-    const start = blockIdFromWire(random.bytes(BLOCK_ID_BYTES));
-    for (const half of [{ after: start }, { until: start }]) {
-      for await (const page of pagesOf(local.store, SCRUB_PAGE_BLOCKS, half)) {
-        for (const entry of page) await this.#check(entry, pass, start);
-      }
+    const { local, logger } = this.#c;
+    const pass = this.#passes.open((await local.stats()).storedBytes);
+    for (;;) {
+      const page = await local.store.listInDiskOrder(pass.cursor, SCRUB_PAGE_BLOCKS);
+      await this.#check(page, pass);
+      if (page.next === undefined) break;
+      await this.#passes.advanced(pass);
+      await this.#inspectIfDue();
+      // The inspection has asked for a new pass.
+      if (this.#passes.present !== pass) return;
     }
-    const tookMs = timers.nowMs() - startMs;
-    this.#passes++;
-    this.#last = { ...pass, tookMs, endedSec: timers.wallTime().sec };
-    const { blocks, bytes, bad } = pass;
+    await this.#passes.end(pass);
+    this.#ended++;
+    const { blocks, bytes, bad, tookMs } = pass;
     logger.info({ blocks, bytes, bad, tookMs }, 'scrubbed all blocks');
   }
 
-  async #check({ id, length }: BlockEntry, pass: Pass, start: BlockId): Promise<void> {
-    const { local, timers } = this.#c;
-    // Inspections take care of known bad copies.
-    if (!local.isBad(id) && (await local.verify(id)) === 'corrupt') {
+  /** The counts of the pass move with its cursor, so a page that is repeated counts once. */
+  async #check({ blocks, next }: DiskPage, pass: ScrubPass): Promise<void> {
+    const { local, scrubPace } = this.#c;
+    // A page of deleted blocks has cost a read too.
+    if (blocks.length === 0 && next !== undefined)
+      await scrubTurn(scrubPace, SCRUB_EMPTY_PAGE_BYTES, this.signal);
+    for (const { id, length } of blocks) {
+      await scrubTurn(scrubPace, length, this.signal);
+      this.signal.throwIfAborted();
+      // Inspections take care of known bad copies.
+      if (local.isBad(id) || (await local.verify(id)) !== 'corrupt') continue;
       pass.bad++;
       await this.#heal(id);
     }
-    pass.blocks++;
-    pass.bytes += length;
-    pass.position = (fractionOf(id) - fractionOf(start) + 1) % 1;
-    await timers.sleep(scrubPauseMs(length, this.#options), this.signal);
-    await this.#inspectIfDue();
+    pass.blocks += blocks.length;
+    pass.bytes += totalLength(blocks);
+    pass.cursor = next;
   }
 
   /** Resolves with the number of healed copies, 0 or 1. */
@@ -204,9 +203,4 @@ export class Scrub extends Chore {
     if (this.#c.local.isBad(id)) this.#unhealed.add(id);
     return 0;
   }
-}
-
-/** Place of an identifier among all identifiers, 0 to 1. */
-function fractionOf(id: BlockId): number {
-  return Number.parseInt(id.slice(0, 12), 16) / 2 ** 48;
 }

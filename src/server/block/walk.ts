@@ -24,3 +24,8 @@ export async function* pagesOf(
     yield page;
   }
 }
+
+/** Place of an identifier among all identifiers, 0 to 1. */
+export function fractionOf(id: BlockId): number {
+  return Number.parseInt(id.slice(0, 12), 16) / 2 ** 48;
+}

@@ -7,6 +7,7 @@ import type {
   BlockStore,
   BlockStoreStats,
   DeleteOutcome,
+  DiskPage,
   HashedBlock,
   LeafRange,
   Leaves,
@@ -177,6 +178,18 @@ export class DiskStore implements BlockStore {
 
   list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]> {
     return this.#content.list(after, until, limit);
+  }
+
+  listInDiskOrder(...call: Parameters<BlockStore['listInDiskOrder']>): Promise<DiskPage> {
+    return this.#content.listInDiskOrder(...call);
+  }
+
+  position(job: string): Promise<Uint8Array | undefined> {
+    return this.#content.position(job);
+  }
+
+  setPosition(job: string, position: Uint8Array): Promise<void> {
+    return this.#content.setPosition(job, position);
   }
 
   reclaim(): Promise<void> {

@@ -14,6 +14,7 @@ import { openBlockStore } from '../../../src/io/segments/open-block-store.ts';
 import type { BlockStore } from '../../../src/ports/block-store.ts';
 import { LocalBlocks } from '../../../src/server/block/local-blocks.ts';
 import { Scrub } from '../../../src/server/block/scrub.ts';
+import { fixedPace } from '../../support/blocks/fixed-pace.ts';
 import { compressibleBlock, type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
 import { flipByte } from '../../support/disk/flip-byte.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
@@ -214,16 +215,17 @@ export async function scrubbed(folder: string, truth: Truth): Promise<FlipOutcom
       healed++;
       return true;
     };
+    const timers = new ImpatientTimers();
     const scrub = new Scrub(
       {
         local,
         repair: { heal },
-        timers: new ImpatientTimers(),
-        random: seededRandom(start),
+        scrubPace: fixedPace(timers, Number.MAX_SAFE_INTEGER),
+        timers,
         logger,
         joined: () => true,
       },
-      { intervalMs: 1, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+      { intervalMs: 1 },
     );
     scrub.start();
     while (scrub.status().passes === 0 && !damaged()) await setImmediate();

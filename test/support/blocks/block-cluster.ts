@@ -1,11 +1,11 @@
 import { fromHex } from '../../../src/base/bytes.ts';
-import { REPAIR_BYTES_PER_SECOND_DEFAULT } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { BlockErrorCode, BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { ReplyBody, RequestBody } from '../../../src/ports/block-messages.ts';
 import type { BlockWorkers } from '../../../src/ports/block-workers.ts';
+import type { ClientWaits } from '../../../src/ports/client-waits.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
 import { BlockServer } from '../../../src/server/block/block-server.ts';
 import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
@@ -30,6 +30,8 @@ export interface BlockClusterOptions {
   readonly replicas?: number;
   readonly latencyMs?: () => number;
   readonly scrubIntervalMs?: number;
+  readonly scrubBytesPerSecond?: number;
+  readonly waits?: (name: string, timers: VirtualTimers) => ClientWaits;
   readonly reconcile?: (copies: readonly BlockCopy[]) => Promise<number>;
   readonly reconcileIntervalMs?: number;
   readonly tiers?: (name: string) => TierAdapters;
@@ -84,6 +86,7 @@ export class BlockCluster {
             this.freedBy.push(name);
             CHECKING_POOL.release(view);
           }),
+          ...(this.#options.waits && { waits: this.#options.waits(name, this.timers) }),
           tiers: this.#options.tiers?.(name),
           timers: this.timers,
           random: seededRandom((this.#options.seed ?? 1) * 100 + this.#starts++),
@@ -96,10 +99,11 @@ export class BlockCluster {
           seeds: () => [...this.#seeds],
           virtualNodes: this.#options.virtualNodes ?? 8,
           replicas: this.#options.replicas ?? 3,
-          scrubIntervalMs: this.#options.scrubIntervalMs ?? 3_600_000,
+          scrubIntervalMs: this.#options.scrubIntervalMs,
+          scrubBytesPerSecond: this.#options.scrubBytesPerSecond,
           reconcileIntervalMs: this.#options.reconcileIntervalMs ?? 3_600_000,
           repairDelayMs: this.#options.repairDelayMs ?? 0,
-          repairBytesPerSecond: this.#options.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND_DEFAULT,
+          repairBytesPerSecond: this.#options.repairBytesPerSecond,
           coldBytesMin: 0,
           awaitRegistry: this.#options.awaitRegistry ?? false,
         },

@@ -2,6 +2,7 @@ import { defined } from '../../../src/base/assert.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../../src/base/limits.ts';
 import { decompressed, storedBlock } from '../../../src/content/compressed-block.ts';
+import type { DiskCursor } from '../../../src/gen/ringfs/v1/block.ts';
 import type { StoredBlock } from '../../../src/ports/block-store.ts';
 import {
   type BlockEntry,
@@ -10,6 +11,7 @@ import {
   BlockStoreError,
   type BlockStoreStats,
   type DeleteOutcome,
+  type DiskPage,
   type HashedBlock,
   type LeafRange,
   type Leaves,
@@ -30,6 +32,7 @@ export class MemoryBlockStore implements BlockStore {
   readonly #compressed = new Map<BlockId, Uint8Array>();
   readonly files: StoreFiles;
   readonly #places = new Map<BlockId, number>();
+  readonly #positions = new Map<string, Uint8Array>();
   #placed = 0;
   capacityBytes = 1024 * 1024 * 1024;
   /** Test hook: every put awaits it before it stores. */
@@ -150,6 +153,31 @@ export class MemoryBlockStore implements BlockStore {
       .sort()
       .slice(0, limit)
       .map((id) => this.#entry(id));
+  }
+
+  /** The place of a block stands for its segment. */
+  async listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage> {
+    this.#assertOpen();
+    const at = cursor ?? { segment: 0, offset: 0, found: 0, lastSegment: this.#placed - 1 };
+    const page = [...this.blocks.keys()]
+      .map((id) => ({ ...this.#entry(id), place: this.#places.get(id) ?? 0 }))
+      .filter(({ place }) => place >= at.segment && place <= at.lastSegment)
+      .sort((a, b) => a.place - b.place)
+      .slice(0, limit);
+    return {
+      blocks: page.map(({ id, length }) => ({ id, length })),
+      next: page.length < limit ? undefined : { ...at, segment: page.at(-1)!.place + 1 },
+    };
+  }
+
+  async position(job: string): Promise<Uint8Array | undefined> {
+    this.#assertOpen();
+    return this.#positions.get(job);
+  }
+
+  async setPosition(job: string, position: Uint8Array): Promise<void> {
+    this.#assertOpen();
+    this.#positions.set(job, position);
   }
 
   async stats(): Promise<BlockStoreStats> {

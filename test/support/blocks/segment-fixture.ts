@@ -1,8 +1,14 @@
+import { statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { seededRandom } from '../../../src/base/random.ts';
-import { localSegmentFiles, type SegmentFile, type SegmentFiles } from '../../../src/io/segments/files.ts';
+import {
+  localSegmentFiles,
+  type SegmentFile,
+  type SegmentFiles,
+  segmentsIn,
+} from '../../../src/io/segments/files.ts';
 import { openSegmentStore, type SegmentStoreOptions } from '../../../src/io/segments/segment-store.ts';
 import type { BlockStore } from '../../../src/ports/block-store.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
@@ -20,6 +26,9 @@ export class SegmentFixture {
   onSync: ((segment: number) => void | Promise<void>) | undefined;
   onRead: ((segment: number, offset: number, bytes: number) => void | Promise<void>) | undefined;
   syncs = 0;
+  opens = 0;
+  /** Compaction depends on the free space, so that is not left to the machine of the test. */
+  space: SegmentFiles['space'] = async () => ({ totalBytes: 2 ** 40, availableBytes: 2 ** 39 });
 
   private constructor(directory: string) {
     this.directory = directory;
@@ -40,6 +49,13 @@ export class SegmentFixture {
     return join(this.directory, `seg-${String(segment).padStart(8, '0')}.dat`);
   }
 
+  async fileBytes(): Promise<number> {
+    const sizes = (await segmentsIn(this.directory)).map((n) =>
+      statSync(this.path(n), { throwIfNoEntry: false }),
+    );
+    return sizes.reduce((sum, stats) => sum + (stats?.size ?? 0), 0);
+  }
+
   async cleanup(): Promise<void> {
     await rm(this.directory, { recursive: true, force: true });
   }
@@ -49,7 +65,11 @@ export class SegmentFixture {
     return {
       ...files,
       create: async (segment) => this.#wrap(segment, await files.create(segment)),
-      open: async (segment, mode) => this.#wrap(segment, await files.open(segment, mode)),
+      open: async (segment, mode) => {
+        this.opens++;
+        return this.#wrap(segment, await files.open(segment, mode));
+      },
+      space: () => this.space(),
     };
   }
 

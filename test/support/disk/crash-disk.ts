@@ -140,6 +140,7 @@ export class CrashDisk {
         if (file === undefined) throw Object.assign(new Error('no such file'), { code: 'ENOENT' });
         return this.#handle(file, step);
       },
+      size: async (segment) => this.#files.get(segment)!.content.length,
       remove: async (segment) => {
         await step();
         const file = this.#files.get(segment);

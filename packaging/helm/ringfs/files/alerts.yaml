@@ -118,10 +118,10 @@ groups:
         annotations:
           summary: A block node is nearly full. Add one, or delete files.
       - alert: RingfsScrubLate
-        expr: time() - ringfs_scrub_last_pass_timestamp_seconds > 7 * 86400 and time() - process_start_time_seconds > 7 * 86400
+        expr: time() - ringfs_scrub_last_pass_timestamp_seconds > 15 * 86400 and time() - process_start_time_seconds > 15 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The scrubber has finished no pass for a week. Raise --scrub-rate.
+          summary: The scrubber has finished no pass for 15 days. Raise --scrub-rate.
       - alert: RingfsLostChanges
         expr: increase(ringfs_mount_lost_changes_total[1h]) > 0
         labels: { severity: critical }

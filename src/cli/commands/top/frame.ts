@@ -126,14 +126,14 @@ function blockTable(report: ClusterReport, loads: Loads): readonly string[] {
       return registered ? [[id, ...head.slice(2).map(() => '-'), 'down']] : [];
     }
     const { gets, puts } = loads.get(id) ?? {};
-    const { fileBytes, availableBytes, underReplicated, mode, drain } = ring;
+    const { usedBytes, availableBytes, underReplicated, mode, drain } = ring;
     const state = drain === null ? mode : `${mode}, ${numbered(drain.blocksLeft, 'block')} left`;
     return [
       [
         id,
-        formatBytes(fileBytes),
+        formatBytes(usedBytes),
         formatBytes(availableBytes),
-        percent(fileBytes, fileBytes + availableBytes),
+        percent(usedBytes, usedBytes + availableBytes),
         ...[perSecond(gets), meanMs(gets), perSecond(puts), meanMs(puts)],
         seen.find((peer) => peer.id === id)?.delayMs ?? '-',
         lackingCopies.all ? ring.blocks : underReplicated,

@@ -198,6 +198,14 @@ export interface GarbageRequest {
   historyMs?:
     | number
     | undefined;
+  /** A block node answers after this time, even if it still frees space. Absent: it answers at the end. */
+  waitMs?:
+    | number
+    | undefined;
+  /** only waits again for the block node, after GarbageOfNode.unfinished */
+  resumes?:
+    | boolean
+    | undefined;
   /** ends the hold on copies without a row */
   release?:
     | boolean
@@ -272,6 +280,8 @@ export interface GarbageOfNode {
   /** since the start of the process */
   deletedBlocks: number;
   deletedBytes: number;
+  /** the node still frees space */
+  unfinished?: boolean | undefined;
 }
 
 export interface ServerStatus {
@@ -1911,6 +1921,8 @@ function createBaseGarbageRequest(): GarbageRequest {
     dryRun: false,
     olderThanMs: undefined,
     historyMs: undefined,
+    waitMs: undefined,
+    resumes: undefined,
     release: undefined,
     eraseGarbage: undefined,
     eraseFilesUpTo: undefined,
@@ -1927,6 +1939,12 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.historyMs !== undefined) {
       writer.uint32(24).uint64(message.historyMs);
+    }
+    if (message.waitMs !== undefined) {
+      writer.uint32(32).uint32(message.waitMs);
+    }
+    if (message.resumes !== undefined) {
+      writer.uint32(40).bool(message.resumes);
     }
     if (message.release !== undefined) {
       writer.uint32(320).bool(message.release);
@@ -1975,6 +1993,22 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             }
 
             message.historyMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.resumes = reader.bool();
             continue;
           }
           case 40: {
@@ -2405,7 +2439,16 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
 };
 
 function createBaseGarbageOfNode(): GarbageOfNode {
-  return { id: "", blocks: 0, storedBytes: 0, fileBytes: 0, deadBytes: 0, deletedBlocks: 0, deletedBytes: 0 };
+  return {
+    id: "",
+    blocks: 0,
+    storedBytes: 0,
+    fileBytes: 0,
+    deadBytes: 0,
+    deletedBlocks: 0,
+    deletedBytes: 0,
+    unfinished: undefined,
+  };
 }
 
 export const GarbageOfNode: MessageFns<GarbageOfNode> = {
@@ -2430,6 +2473,9 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
     }
     if (message.deletedBytes !== 0) {
       writer.uint32(56).uint64(message.deletedBytes);
+    }
+    if (message.unfinished !== undefined) {
+      writer.uint32(64).bool(message.unfinished);
     }
     return writer;
   },
@@ -2501,6 +2547,14 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
             }
 
             message.deletedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.unfinished = reader.bool();
             continue;
           }
         }

@@ -427,6 +427,7 @@ export interface NodeInfo {
   blocks: number;
   storedBytes: number;
   capacityBytes: number;
+  /** with the dead bytes that compaction will free */
   availableBytes: number;
   /** fraction of the identifier space of which this node is the first owner */
   ringShare: number;
@@ -483,7 +484,72 @@ export interface NodeInfo {
     | number
     | undefined;
   /** absent without tiers */
-  tiers?: TierWork | undefined;
+  tiers?:
+    | TierWork
+    | undefined;
+  /** those that are under way */
+  jobs: JobStatus[];
+  /** file_bytes without the dead ones that available_bytes counts */
+  usedBytes?: number | undefined;
+}
+
+/** One run of a long job of a block node. */
+export interface JobStatus {
+  /** repair, scrub or compaction */
+  name: string;
+  doneBytes: number;
+  totalBytes: number;
+  /** an estimate; absent at the beginning */
+  remainingMs?:
+    | number
+    | undefined;
+  /** clients wait longer, so the job is below its full rate */
+  slowed: boolean;
+}
+
+/** A place in a listing of the blocks in the order of the segments. */
+export interface DiskCursor {
+  segment: number;
+  offset: number;
+  /** blocks that were listed in this segment */
+  found: number;
+  /** the newest one when the listing began */
+  lastSegment: number;
+}
+
+/** The stored position of the scrubber (FORMAT.md). */
+export interface ScrubPosition {
+  present?:
+    | ScrubPass
+    | undefined;
+  /** the last one that has ended */
+  last?:
+    | ScrubPass
+    | undefined;
+  /** Unix time of the end of `last`, or else of the first start */
+  restingSinceSec: number;
+}
+
+/** The stored position of the scrub of fragments. */
+export interface FragmentScrubPosition {
+  /** the last name that was checked; absent between two passes */
+  after?: string | undefined;
+}
+
+export interface ScrubPass {
+  /** Unix time */
+  beganSec: number;
+  /** absent at the beginning */
+  cursor?:
+    | DiskCursor
+    | undefined;
+  /** when the pass began */
+  totalBytes: number;
+  bytes: number;
+  blocks: number;
+  bad: number;
+  /** without the times in which the node was down */
+  tookMs: number;
 }
 
 /** Repair walks over all blocks of the node and completes their copies. */
@@ -533,7 +599,7 @@ export interface ScrubStatus {
   lastPassBlocks: number;
   lastPassBad: number;
   lastPassTookMs: number;
-  /** Unix time; 0 before the first pass has ended */
+  /** Unix time; 0 before the first pass of the store has ended */
   lastPassEndedSec: number;
   rateBytesPerSecond: number;
 }
@@ -3440,6 +3506,8 @@ function createBaseNodeInfo(): NodeInfo {
     quarantinedBytes: undefined,
     liveBytes: undefined,
     tiers: undefined,
+    jobs: [],
+    usedBytes: undefined,
   };
 }
 
@@ -3537,6 +3605,12 @@ export const NodeInfo: MessageFns<NodeInfo> = {
     }
     if (message.tiers !== undefined) {
       TierWork.encode(message.tiers, writer.uint32(362).fork()).join();
+    }
+    for (const v of message.jobs) {
+      JobStatus.encode(v!, writer.uint32(370).fork()).join();
+    }
+    if (message.usedBytes !== undefined) {
+      writer.uint32(376).uint64(message.usedBytes);
     }
     return writer;
   },
@@ -3800,6 +3874,417 @@ export const NodeInfo: MessageFns<NodeInfo> = {
             }
 
             message.tiers = TierWork.decode(reader, reader.uint32());
+            continue;
+          }
+          case 46: {
+            if (tag !== 370) {
+              break;
+            }
+
+            message.jobs.push(JobStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 47: {
+            if (tag !== 376) {
+              break;
+            }
+
+            message.usedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseJobStatus(): JobStatus {
+  return { name: "", doneBytes: 0, totalBytes: 0, remainingMs: undefined, slowed: false };
+}
+
+export const JobStatus: MessageFns<JobStatus> = {
+  encode(message: JobStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.doneBytes !== 0) {
+      writer.uint32(16).uint64(message.doneBytes);
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(24).uint64(message.totalBytes);
+    }
+    if (message.remainingMs !== undefined) {
+      writer.uint32(32).uint64(message.remainingMs);
+    }
+    if (message.slowed !== false) {
+      writer.uint32(40).bool(message.slowed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): JobStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseJobStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.doneBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.totalBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.remainingMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.slowed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiskCursor(): DiskCursor {
+  return { segment: 0, offset: 0, found: 0, lastSegment: 0 };
+}
+
+export const DiskCursor: MessageFns<DiskCursor> = {
+  encode(message: DiskCursor, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.segment !== 0) {
+      writer.uint32(8).uint32(message.segment);
+    }
+    if (message.offset !== 0) {
+      writer.uint32(16).uint32(message.offset);
+    }
+    if (message.found !== 0) {
+      writer.uint32(24).uint32(message.found);
+    }
+    if (message.lastSegment !== 0) {
+      writer.uint32(32).uint32(message.lastSegment);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiskCursor {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiskCursor();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.segment = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.offset = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.found = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lastSegment = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScrubPosition(): ScrubPosition {
+  return { present: undefined, last: undefined, restingSinceSec: 0 };
+}
+
+export const ScrubPosition: MessageFns<ScrubPosition> = {
+  encode(message: ScrubPosition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.present !== undefined) {
+      ScrubPass.encode(message.present, writer.uint32(10).fork()).join();
+    }
+    if (message.last !== undefined) {
+      ScrubPass.encode(message.last, writer.uint32(18).fork()).join();
+    }
+    if (message.restingSinceSec !== 0) {
+      writer.uint32(24).uint64(message.restingSinceSec);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScrubPosition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScrubPosition();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.present = ScrubPass.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.last = ScrubPass.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.restingSinceSec = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFragmentScrubPosition(): FragmentScrubPosition {
+  return { after: undefined };
+}
+
+export const FragmentScrubPosition: MessageFns<FragmentScrubPosition> = {
+  encode(message: FragmentScrubPosition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.after !== undefined) {
+      writer.uint32(10).string(message.after);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FragmentScrubPosition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFragmentScrubPosition();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScrubPass(): ScrubPass {
+  return { beganSec: 0, cursor: undefined, totalBytes: 0, bytes: 0, blocks: 0, bad: 0, tookMs: 0 };
+}
+
+export const ScrubPass: MessageFns<ScrubPass> = {
+  encode(message: ScrubPass, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.beganSec !== 0) {
+      writer.uint32(8).uint64(message.beganSec);
+    }
+    if (message.cursor !== undefined) {
+      DiskCursor.encode(message.cursor, writer.uint32(18).fork()).join();
+    }
+    if (message.totalBytes !== 0) {
+      writer.uint32(24).uint64(message.totalBytes);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(32).uint64(message.bytes);
+    }
+    if (message.blocks !== 0) {
+      writer.uint32(40).uint64(message.blocks);
+    }
+    if (message.bad !== 0) {
+      writer.uint32(48).uint64(message.bad);
+    }
+    if (message.tookMs !== 0) {
+      writer.uint32(56).uint64(message.tookMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScrubPass {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScrubPass();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.beganSec = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = DiskCursor.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.totalBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.blocks = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.bad = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.tookMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -170,11 +170,11 @@ function progressOf({ mode, drain, repair, readOnly }, lacking) {
 }
 
 /** @param {Ring} ring */
-function capacityOf({ fileBytes, availableBytes, blocks }) {
-  const total = Math.max(1, fileBytes + availableBytes);
-  const text = `${bytes(fileBytes)} used, ${bytes(availableBytes)} free`;
+function capacityOf({ usedBytes, availableBytes, blocks }) {
+  const total = Math.max(1, usedBytes + availableBytes);
+  const text = `${bytes(usedBytes)} used, ${bytes(availableBytes)} free`;
   return [
-    make('meter', { min: '0', max: String(total), value: String(fileBytes), 'aria-label': text }),
+    make('meter', { min: '0', max: String(total), value: String(usedBytes), 'aria-label': text }),
     ...note(`${text}, ${blocks} ${blocks === 1 ? 'block' : 'blocks'}`),
   ];
 }

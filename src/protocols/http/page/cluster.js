@@ -17,7 +17,7 @@ import { drawRing } from './ring.js';
  * @typedef {{ blocksLeft: number, bytesLeft: number }} Drain
  * @typedef {{ walking: boolean, checkedBlocks: number, totalBlocks: number }} Repair
  * @typedef {{
- *   share: number, positions: string[], blocks: number, storedBytes: number, fileBytes: number,
+ *   share: number, positions: string[], blocks: number, storedBytes: number, usedBytes: number,
  *   availableBytes: number, underReplicated: number, readOnly: boolean, mode: string,
  *   drain: Drain | null, repair: Repair | null, tierWork?: import('./cluster-tiers.js').TierWork
  * }} Ring

@@ -8,6 +8,7 @@ import { BlockStoreError } from '../../../ports/block-store.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { BlockRequestError, blockIdFromWire } from '../wire.ts';
+import { sampleRead } from './locate.ts';
 
 /** The reader checks the hashes. A check here too would cost a second pass over every byte. */
 export function get(
@@ -57,18 +58,24 @@ async function getCopy(
   // No healing here: it asks other nodes with this same request, and nodes without a good copy
   // would ask each other without end. The scrubber tries again.
   if (context.local.isBad(id)) throw new BlockStoreError('corrupt', `block ${id} is damaged`);
-  // Other nodes ask for the upload index, clients do not.
-  if (request.withUploadedAt !== true) context.rateLimiter.clientServed();
   if (request.place === true) return await placeOf(context, id);
+  // Other nodes ask for the upload index, clients do not.
+  const served = request.withUploadedAt === true ? undefined : context.waits.begin('get');
   const readCopy = (): Promise<GetReply> => read(context, id, request, memory?.wait);
   const value = await (memory?.produce(bytesAskedFor(request), readCopy) ?? readCopy());
-  memory?.afterSent(() => context.buffers.release(value.data));
+  if (memory === undefined) served?.(value.data.length);
+  // Repair can fill the network too, so the time of a get includes that of its reply.
+  memory?.afterSent(() => {
+    served?.(value.data.length);
+    context.buffers.release(value.data);
+  });
   return { $case: 'get', value };
 }
 
-async function placeOf({ local }: BlockContext, id: BlockId): Promise<ReplyBody> {
-  const place = await local.store.place(id);
+async function placeOf(context: BlockContext, id: BlockId): Promise<ReplyBody> {
+  const place = await context.local.store.place(id);
   if (place === undefined) throw noCopy();
+  void sampleRead(context, id);
   return { $case: 'get', value: { data: EMPTY_BYTES, place } };
 }
 

@@ -1,4 +1,5 @@
 import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import { spaceAfterCompaction } from '../../../core/space/dead-space.ts';
 import type { NodeInfo, NodeInfoRequest } from '../../../gen/ringfs/v1/block.ts';
 import { BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ReplyBody } from '../../../ports/block-messages.ts';
@@ -12,7 +13,8 @@ export async function info(context: BlockContext, request: NodeInfoRequest): Pro
 export async function nodeInfo(context: BlockContext, request: NodeInfoRequest): Promise<NodeInfo> {
   const { nodeId, address, clusterId, domain, replicas } = context;
   const { ring, local, repair, excess, scrub, registry } = context;
-  const stats = await local.store.stats();
+  const stats = await local.stats();
+  const { usedBytes, availableBytes } = spaceAfterCompaction(stats);
   return {
     nodeId,
     address,
@@ -21,7 +23,8 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     blocks: stats.blocks,
     storedBytes: stats.storedBytes,
     capacityBytes: stats.capacityBytes,
-    availableBytes: stats.availableBytes,
+    availableBytes,
+    usedBytes,
     ringShare: ring.isOutside ? 0 : ring.core.ringShare(),
     positions: ring.core.ownMembers.map(memberToWire),
     ring: request.withRing ? ring.core.knownMembers().map(memberToWire) : [],
@@ -45,7 +48,8 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     repair: { ...repair.progress(), ...excess.progress(), ...(stats.blocks === 0 && { unsettled: false }) },
     domains: registry.domains,
     replicas,
-    readOnly: stats.availableBytes < BLOCK_SIZE_BYTES_MAX,
+    jobs: [repair.job(), stats.compaction, scrub.job()].filter((job) => job !== undefined),
+    readOnly: availableBytes < BLOCK_SIZE_BYTES_MAX,
   };
 }
 

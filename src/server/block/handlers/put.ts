@@ -17,7 +17,12 @@ export async function put(
   progress?: () => void,
   memory?: ReplyMemory,
 ): Promise<ReplyBody> {
-  if (request.replicate) return await putForClient(context, request, progress, memory);
+  if (request.replicate) {
+    const [served, bytes] = [context.waits.begin('put'), request.data.length];
+    const reply = await putForClient(context, request, progress, memory);
+    served(bytes);
+    return reply;
+  }
   const block = await checked(context, request);
   if (block === undefined) throw wrongContent();
   // The sender takes this report for a confirmation of the content. No report may come before it.
@@ -38,7 +43,6 @@ async function putForClient(
   progress?: () => void,
   memory?: ReplyMemory,
 ): Promise<ReplyBody> {
-  context.rateLimiter.clientServed();
   if (!context.ring.joined) {
     throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has not joined the ring');
   }

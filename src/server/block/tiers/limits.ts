@@ -41,3 +41,5 @@ export const CLAIM_INTERVAL_MS = 60_000;
 export const LOST_FORMS_MAX = 4_096;
 /** Forms that each node looks for at the new address of a bucket. */
 export const MOVE_SAMPLES_MAX = 64;
+/** The pause between two rounds of a chore, unless --scrub-interval names one. */
+export const ROUND_INTERVAL_MS_DEFAULT = 3_600_000;

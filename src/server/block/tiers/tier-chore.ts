@@ -2,7 +2,7 @@ import { forEachLimited } from '../../../base/async.ts';
 import { Chore, UNTIL_WOKEN } from '../../../ports/chore.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { BlockRequestError } from '../wire.ts';
-import { FORMS_IN_FLIGHT_MAX, RETRY_INTERVAL_MS } from './limits.ts';
+import { FORMS_IN_FLIGHT_MAX, RETRY_INTERVAL_MS, ROUND_INTERVAL_MS_DEFAULT } from './limits.ts';
 import type { TierParts } from './parts.ts';
 
 /** A round ends after so many failures in a row. The cause is then not in single blocks. */
@@ -61,7 +61,7 @@ export abstract class TierChore extends Chore {
   protected abstract occasion(): string | undefined;
   /** The pause between two rounds. */
   protected intervalMs(): number {
-    return this.parts.options.scrub.intervalMs;
+    return this.parts.options.scrub.intervalMs ?? ROUND_INTERVAL_MS_DEFAULT;
   }
   protected abstract run(round: Round): Promise<void>;
 

@@ -48,7 +48,7 @@ export interface TierAdapters {
 }
 
 export type TiersComponents = TierAdapters &
-  Pick<TierParts, 'local' | 'rateLimiter' | 'timers' | 'logger'> &
+  Pick<TierParts, 'local' | 'rateLimiter' | 'scrubPace' | 'timers' | 'logger'> &
   Omit<RingCopiesComponents, 'signal'> & { readonly random: Random };
 
 /** The part of a block node in buckets and erasure codes. See docs/internals/tiers.md. */

@@ -46,7 +46,7 @@ describe('ringfs top', () => {
   });
 
   describe('with a slow server', () => {
-    const ring = { fileBytes: 1, availableBytes: 1, underReplicated: 0, mode: 'active', drain: null };
+    const ring = { usedBytes: 1, availableBytes: 1, underReplicated: 0, mode: 'active', drain: null };
     const node = { ring: ring as ServerReport['ring'] };
     const seenByClients = [3, 262].map((delayMs, i) => ({
       ...PeerHealth.decode(EMPTY_BYTES),

@@ -72,6 +72,16 @@ describe('the model of health', () => {
     });
   }
 
+  it('blames a server to which clients cannot connect, unless it is merely late', () => {
+    const clients = [0, 1].map(() => [{ ...peer('s2'), unreachable: true }]);
+    const findings = [0, 300].map((lagMs) => {
+      const model = new HealthModel();
+      run(model, 0, 10, { clients, lagMs: { s1: lagMs, s2: lagMs, s3: lagMs } });
+      return model.findings(10_000).length;
+    });
+    assert.deepEqual(findings, [1, 0]);
+  });
+
   it('goes around the blocks of a leader at once, if they are on its hung disk', () => {
     const model = new HealthModel();
     run(model, 0, 0, { disks: { s1: { waitingMs: 2_000, path: '/data' } } });

@@ -53,6 +53,7 @@ describe('the recovery of a segment store', () => {
     const files = {
       list: async () => Array.from({ length: count }, (_, at) => at + 1),
       open: async () => file,
+      size: async () => header.length,
       quarantined: async () => [],
     } as unknown as SegmentFiles;
     const index = new BlockIndex({ kv: new MapKvStore() });

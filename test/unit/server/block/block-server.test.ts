@@ -446,3 +446,25 @@ describe('block server with failures', () => {
     await cluster.stop();
   });
 });
+
+describe('a request to free space', () => {
+  it('outlives its call, and a later call learns how it has ended', async (t) => {
+    const cluster = await ringOf(THREE);
+    const { timers } = cluster;
+    const { server, store } = cluster.node('a');
+    let failure: Error | undefined;
+    const reclaim = t.mock.method(store, 'reclaim', async () => {
+      await timers.sleep(2_500);
+      if (failure !== undefined) throw failure;
+    });
+    const call = (resumes: boolean): Promise<boolean> =>
+      timers.resolve(server.reclaim({ waitMs: 1_000, resumes }));
+    assert.deepEqual([await call(false), await call(true), await call(true)], [false, false, true]);
+    assert.equal(reclaim.mock.callCount(), 1);
+    failure = new Error('the disk fails');
+    assert.equal(await call(false), false);
+    await timers.advance(2_000);
+    await assert.rejects(call(true), failure);
+    await cluster.stop();
+  });
+});

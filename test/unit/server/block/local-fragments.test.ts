@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../../../src/base/ids.ts';
-import { seededRandom } from '../../../../src/base/random.ts';
 import { formOf } from '../../../../src/content/block-form.ts';
 import { fragmentsOf } from '../../../../src/content/erasure/fragments.ts';
 import { fragmentName } from '../../../../src/core/tiers/names.ts';
+import { FragmentScrubPosition } from '../../../../src/gen/ringfs/v1/block.ts';
 import { ObjectStoreError } from '../../../../src/ports/object-store.ts';
 import { FragmentScrub } from '../../../../src/server/block/tiers/fragment-scrub.ts';
 import { LocalFragments } from '../../../../src/server/block/tiers/local-fragments.ts';
 import type { TierParts } from '../../../../src/server/block/tiers/parts.ts';
 import { Round } from '../../../../src/server/block/tiers/tier-chore.ts';
+import { fixedPace } from '../../../support/blocks/fixed-pace.ts';
 import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
 import { ioError } from '../../../support/blocks/segment-fixture.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';
@@ -32,9 +33,10 @@ function setUp(code: string) {
       ? Promise.reject(new ObjectStoreError(code, { cause: ioError(code) }))
       : get(name, range);
   const damaged: BlockId[] = [];
+  const store = new MemoryBlockStore();
   const fragments = new LocalFragments({
     files,
-    store: new MemoryBlockStore(),
+    store,
     logger: new RecordingLogger(),
     onDamaged: (id) => damaged.push(id),
   });
@@ -42,14 +44,14 @@ function setUp(code: string) {
     (await fragments.serve({ node: 'a', body: { $case: 'has', value: { names, read } } })).present;
   const scrub = async (): Promise<Round> => {
     const [timers, { signal }] = [new VirtualTimers(), new AbortController()];
-    const options = { scrub: { intervalMs: 1_000, bytesPerSecond: 1e6 } };
-    const parts = { options, files, fragments, timers, signal, random: seededRandom(1) };
+    const [scrubPace, logger] = [fixedPace(timers, 1e6), new RecordingLogger()];
+    const parts = { files, fragments, local: { store }, scrubPace, timers, logger, signal };
     const plan = new FragmentScrub(parts as unknown as TierParts);
     const round = new Round(signal);
     await timers.resolve(plan.run(round));
     return round;
   };
-  return { files, damaged, has, scrub };
+  return { files, store, damaged, has, scrub };
 }
 
 describe('a fragment with a bad sector', () => {
@@ -70,5 +72,16 @@ describe('a fragment with a bad sector', () => {
     const { damaged, has, scrub } = setUp('EMFILE');
     await assert.rejects(has(true), /EMFILE/);
     assert.deepEqual([(await scrub()).left, damaged], [1, []]);
+  });
+});
+
+describe('the scrub of fragments', () => {
+  it('goes on behind its stored position, and begins the next pass at the first fragment', async () => {
+    const { store, damaged, scrub } = setUp('EIO');
+    await store.setPosition('fragments', FragmentScrubPosition.encode({ after: names[0] }).finish());
+    await scrub();
+    assert.deepEqual(damaged, []);
+    await scrub();
+    assert.deepEqual(damaged, [blocks[0]!.id]);
   });
 });

@@ -11,7 +11,7 @@ import {
 import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
 import { Repair } from '../../../../src/server/block/repair.ts';
 import type { RepairComponents } from '../../../../src/server/block/repair-copies.ts';
-import { RepairRate } from '../../../../src/server/block/repair-rate.ts';
+import { fixedPace } from '../../../support/blocks/fixed-pace.ts';
 import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -32,9 +32,12 @@ function setUp(bytesPerSecond: number) {
     return { $case: 'put', value: { durableCopies: 1, existed: false } };
   };
   const owners = ['a', 'other'].map((nodeId) => ({ nodeId, address: nodeId }));
-  const ring = { lookup: async () => ({ owners, rangeStart: '0'.repeat(64), rangeEnd: 'f'.repeat(64) }) };
+  const ring = {
+    lookup: async () => ({ owners, rangeStart: '0'.repeat(64), rangeEnd: 'f'.repeat(64) }),
+    lostNodes: () => [],
+  };
   const local = new LocalBlocks({ store, logger });
-  const rateLimiter = new RepairRate(timers, bytesPerSecond);
+  const rateLimiter = fixedPace(timers, 4 * bytesPerSecond);
   const repair = new Repair(
     { ring, pool: { call }, local, rateLimiter, timers, logger } as unknown as RepairComponents,
     { nodeId: 'a', replicas: 2, delayMs: 0 },
