@@ -1,4 +1,5 @@
 import { getOrInsert } from '../../base/get-or-insert.ts';
+import { BLOCK_CONNECT_TIMEOUT_MS } from '../../base/limits.ts';
 import type { PeerHealth } from '../../gen/ringfs/v1/health.ts';
 import { type HealthPolicy, ruleOf } from './policy.ts';
 import { standsOut, typicalOf, typicalWithout } from './slow.ts';
@@ -13,8 +14,6 @@ const LEADER_CHECKS_CONFIRM_MS = 4_000;
 /** Longer than a report lasts, so one stall that all senders have seen is no fault. */
 const TRANSFERS_CONFIRM_MS = 12_000;
 const UNREACHABLE_CONFIRM_MS = 3_000;
-/** The least time that a client allows for a step of a handshake. */
-const HANDSHAKE_MS = 1_000;
 /**
  * If all links begin to lose frames, some servers notice that a second after the others. So a link
  * that passes them must be known from a new report, and for two steps.
@@ -132,14 +131,13 @@ export function frameSigns({ reports }: Observation, policy: HealthPolicy): Sign
   });
 }
 
-/** Servers that run, although most clients cannot connect to them. */
+/** Servers that run, although most clients cannot connect to them. A lagging one is only late. */
 export function reachSigns({ clients, reports }: Observation, policy: HealthPolicy): Sign[] {
   const counts = new Map<string, { tried: number; failed: number }>();
   for (const peers of clients) {
     for (const [id, unreachable] of new Map(peers.map((peer) => [peer.id, peer.unreachable]))) {
-      // A client gives up a handshake with a busy process too.
-      const lagMs = reports.get(id)?.health.lagMs;
-      if (lagMs === undefined || policy.lagRatio * lagMs >= HANDSHAKE_MS) continue;
+      const report = reports.get(id);
+      if (report === undefined || policy.lagRatio * report.health.lagMs > BLOCK_CONNECT_TIMEOUT_MS) continue;
       const count = getOrInsert(counts, id, () => ({ tried: 0, failed: 0 }));
       count.tried++;
       if (unreachable) count.failed++;

@@ -72,14 +72,14 @@ describe('the model of health', () => {
     });
   }
 
-  it('calls a server unreachable only if its event loop is prompt', () => {
-    const clients = [1, 2].map(() => [{ ...peer('s1'), unreachable: true }]);
-    const faultsWith = (lagMs: number) => {
+  it('blames a server to which clients cannot connect, unless it is merely late', () => {
+    const clients = [0, 1].map(() => [{ ...peer('s2'), unreachable: true }]);
+    const findings = [0, 300].map((lagMs) => {
       const model = new HealthModel();
-      run(model, 0, 20, { clients, lagMs: { s1: lagMs } });
-      return model.findings(20_000).length;
-    };
-    assert.deepEqual([faultsWith(5), faultsWith(300)], [1, 0]);
+      run(model, 0, 10, { clients, lagMs: { s1: lagMs, s2: lagMs, s3: lagMs } });
+      return model.findings(10_000).length;
+    });
+    assert.deepEqual(findings, [1, 0]);
   });
 
   it('goes around the blocks of a leader at once, if they are on its hung disk', () => {
