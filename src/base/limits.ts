@@ -152,6 +152,10 @@ export const RECONCILE_PAGE_BLOCKS = 512;
 export const RECONCILE_PAGE_PAUSE_MS = 100;
 /** Copies that all nodes together name to the leader. A walk over 1 PB then takes ten hours. */
 export const RECONCILE_BLOCKS_PER_SECOND = 20_000;
+/** Ranges in one request for digests. */
+export const DIGESTS_PER_CALL_MAX = 64;
+/** A run of reconciliation ends after so many copies, unless it has found one without a row. */
+export const RECONCILE_RUN_BLOCKS = 50_000;
 /** A block node compares its copies with the rows again after this many graces. */
 export const RECONCILE_INTERVAL_GRACES = 5;
 /** Pause between two reports of a block node to the leader. Each answer has the registry. */

@@ -1,5 +1,5 @@
 import type { BlockId } from '../base/ids.ts';
-import type { DiskCursor, JobStatus } from '../gen/ringfs/v1/block.ts';
+import type { DiskCursor, JobStatus, RangeDigest } from '../gen/ringfs/v1/block.ts';
 import type { JobPositions } from './long-job.ts';
 
 export type BlockStoreErrorCode = 'corrupt' | 'no-space' | 'io' | 'closed';
@@ -118,6 +118,12 @@ export interface BlockEntry {
   readonly uploadedAt: number;
 }
 
+/** The identifiers above `after`, up to and including `until`. An absent bound is open. */
+export interface IdRange {
+  readonly after?: BlockId | undefined;
+  readonly until?: BlockId | undefined;
+}
+
 export interface DiskPage {
   /** May be empty before the end. */
   readonly blocks: readonly Omit<BlockEntry, 'uploadedAt'>[];
@@ -170,6 +176,11 @@ export interface BlockStore extends JobPositions {
    * Blocks in the order of their identifiers, greater than `after`, up to and including `until`.
    */
   list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]>;
+  /**
+   * Sums up what `list` has in the range. It reads only the parts of the index that have changed
+   * since the last call, and calls `onProgress` meanwhile.
+   */
+  digest(range: IdRange, onProgress?: () => void): Promise<RangeDigest>;
   /**
    * About `limit` blocks in the order in which they lie on the disk. A listing has each block that
    * stays in its place from the first page to the last, also one whose record is damaged. A cursor

@@ -101,6 +101,7 @@ const BLOCK: Readonly<Record<BlockCase, string>> = {
   ring: 's',
   delete: 's',
   confirm: 's',
+  digests: 's',
   has: 'sa',
   list: 'sa',
   verify: 'sa',

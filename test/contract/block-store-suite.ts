@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../src/base/limits.ts';
+import { digestOf } from '../../src/content/range-digests.ts';
 import type { BlockStore } from '../../src/ports/block-store.ts';
 import type { OpenStoreFiles } from '../../src/ports/store-files.ts';
 import {
@@ -148,6 +149,25 @@ export function blockStoreContract(name: string, makeFixture: () => Promise<Bloc
       const stats = await store.stats();
       assert.equal(stats.blocks, 50);
       assert.equal(stats.storedBytes, 50_000);
+      await store.close();
+    });
+
+    check('has digests that follow its puts and deletes', async (fixture) => {
+      const store = await fixture.open();
+      const blocks = testBlocks(6).sort((a, b) => (a.id < b.id ? -1 : 1));
+      const steps = [
+        ...blocks.map((block) => () => store.put(block)),
+        ...[blocks[1]!, blocks[4]!].map((block) => () => store.delete(block.id)),
+      ];
+      for (const step of steps) {
+        await step();
+        for (const range of [{}, { after: blocks[0]!.id, until: blocks[4]!.id }]) {
+          assert.deepEqual(
+            await store.digest(range),
+            digestOf(await store.list(range.after, range.until, 10)),
+          );
+        }
+      }
       await store.close();
     });
 

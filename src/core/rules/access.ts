@@ -127,6 +127,7 @@ export const BLOCK_ACCESS: Table<BlockCase> = {
   ring: SERVERS,
   delete: SERVERS,
   confirm: SERVERS,
+  digests: SERVERS,
   fragments: SERVERS,
   tier: ADMINS,
   has: OPERATION,

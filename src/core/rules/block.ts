@@ -3,11 +3,18 @@ import {
   BLOCK_LEAVES_MAX,
   BLOCK_NODES_MAX,
   BLOCK_SIZE_BYTES_MAX,
+  DIGESTS_PER_CALL_MAX,
   LOCATE_BLOCKS_PER_CALL_MAX,
   RING_EXCHANGES_PER_CALL_MAX,
   VERIFY_BLOCKS_PER_CALL_MAX,
 } from '../../base/limits.ts';
-import type { BlockRequest, LeafRange, RingExchange, RingMember } from '../../gen/ringfs/v1/block.ts';
+import type {
+  BlockIdRange,
+  BlockRequest,
+  LeafRange,
+  RingExchange,
+  RingMember,
+} from '../../gen/ringfs/v1/block.ts';
 import { CHORD_LIMITS } from '../chord/types.ts';
 import { address, blockId, clusterId, historyId, logIndex, nodeId, nothing } from './fields.ts';
 import { CLIENT_NAME_BYTES_MAX } from './limits.ts';
@@ -87,6 +94,12 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
   ring: message({ exchanges: listOf(ringExchange, RING_EXCHANGES_PER_CALL_MAX) }),
   // The handler cuts `limit` to its own maximum.
   list: message({ after: blockIdOrNone, until: blockIdOrNone, limit: free }),
+  digests: message({
+    ranges: listOf(
+      message<BlockIdRange>({ after: blockIdOrNone, until: blockIdOrNone }),
+      DIGESTS_PER_CALL_MAX,
+    ),
+  }),
   fragments: fragmentsRequest,
   tier: tierCall,
   info: message({ withRing: free }),

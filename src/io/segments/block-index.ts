@@ -1,5 +1,6 @@
 import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { RangeDigests } from '../../content/range-digests.ts';
 import { type BlockEntry, BlockStoreError } from '../../ports/block-store.ts';
 import type { KvStore, KvWrite } from '../../ports/kv-store.ts';
 import { sealRow, unsealRow } from '../rocksdb/row-seal.ts';
@@ -34,6 +35,7 @@ const CHECKPOINT_BYTES = STORE_ID_BYTES + 32;
 
 /** The place of each block. It can always be built again from the segments. */
 export class BlockIndex {
+  readonly digests: RangeDigests = new RangeDigests(this);
   readonly #kv: KvStore;
   readonly #onDamaged: (reason: string) => Promise<void>;
 
@@ -78,7 +80,11 @@ export class BlockIndex {
       const key = entryKey(id);
       return { type: 'put', key, value: sealRow(key, encodeEntry(entry)) };
     });
-    await this.#kv.write(batch, { sync: false });
+    try {
+      await this.#kv.write(batch, { sync: false });
+    } finally {
+      for (const { id } of changes) this.digests.changed(id);
+    }
   }
 
   async list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]> {

@@ -323,6 +323,10 @@ class SegmentStore implements BlockStore {
     return this.#gate.reading(() => this.#index.list(after, until, limit));
   }
 
+  digest(...call: Parameters<BlockStore['digest']>): ReturnType<BlockStore['digest']> {
+    return this.#gate.reading(() => this.#index.digests.of(...call));
+  }
+
   listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage> {
     return this.#gate.reading(async () => {
       await this.#counting;

@@ -136,13 +136,7 @@ export class BlockServer {
     const { storeBytes, replyBytes } = options.memory ?? ROOMY_SHARES;
     const replicas = options.replicas ?? REPLICAS_DEFAULT;
     const positions = virtualPositions(nodeId, options.virtualNodes ?? VIRTUAL_NODES_DEFAULT);
-    const local = new LocalBlocks({
-      store,
-      workers,
-      buffers,
-      logger,
-      onPut: (id): void => repair.blockPut(id),
-    });
+    const local = new LocalBlocks({ store, workers, buffers, logger });
     const pool = new BlockNodePool(
       { connector, timers, random, logger },
       {

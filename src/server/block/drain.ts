@@ -5,8 +5,11 @@ export interface Amount {
   readonly bytes: number;
 }
 
-const NONE: Amount = { blocks: 0, bytes: 0 };
-const plus = (a: Amount, b: Amount): Amount => ({ blocks: a.blocks + b.blocks, bytes: a.bytes + b.bytes });
+export const NONE: Amount = { blocks: 0, bytes: 0 };
+export const plus = (a: Amount, b: Amount): Amount => ({
+  blocks: a.blocks + b.blocks,
+  bytes: a.bytes + b.bytes,
+});
 
 /** Progress of repair's walks over this node's copies, and of a drain. */
 export class WalkProgress {

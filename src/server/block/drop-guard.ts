@@ -26,6 +26,11 @@ export class DropGuard {
     return this.#drops.has(id);
   }
 
+  /** The copies whose drop has begun and not ended. */
+  ids(): Iterable<BlockId> {
+    return this.#drops.keys();
+  }
+
   /** Runs an operation that relies on these copies. */
   async use<T>(ids: readonly BlockId[], action: () => Promise<T>): Promise<T> {
     while (this.#drops.size > 0) {

@@ -1,6 +1,7 @@
 import { fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { pagesOf } from '../../content/id-ranges.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
@@ -19,11 +20,11 @@ import {
   RING_TICK_MS,
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
-import { OwnersInOrder } from './owners-in-order.ts';
+import { type OwnedRange, OwnersInOrder } from './owners-in-order.ts';
 import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RingDriver } from './ring-driver.ts';
-import { pagesOf, pauseAfterWalkMs } from './walk.ts';
+import { pauseAfterWalkMs } from './walk.ts';
 
 export interface ExcessReplicasComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
@@ -144,24 +145,26 @@ export class ExcessReplicas extends Chore {
     let page: Candidate[] = [];
     let bytes = 0;
     this.#checkStable();
-    for await (const entries of pagesOf(local.store, EXCESS_PAGE_BLOCKS)) {
-      for (const { id, length } of entries) {
-        const candidate = { id, owners: await owners.of(id) };
-        if (!this.#isExcess(candidate)) continue;
-        page.push(candidate);
-        bytes += length;
-        if (page.length < EXCESS_PAGE_BLOCKS && bytes < EXCESS_PAGE_BYTES) continue;
-        yield page;
-        page = [];
-        bytes = 0;
+    for await (const range of owners.heldRanges(local.store)) {
+      if (!this.#isExcess(range)) continue;
+      for await (const entries of pagesOf(local.store, EXCESS_PAGE_BLOCKS, range)) {
+        for (const { id, length } of entries) {
+          page.push({ id, owners: range.owners });
+          bytes += length;
+          if (page.length < EXCESS_PAGE_BLOCKS && bytes < EXCESS_PAGE_BYTES) continue;
+          yield page;
+          page = [];
+          bytes = 0;
+        }
+        await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.signal);
+        this.#checkStable();
       }
-      await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.signal);
-      this.#checkStable();
     }
+    this.#checkStable();
     if (page.length > 0) yield page;
   }
 
-  #isExcess({ owners }: Candidate): boolean {
+  #isExcess({ owners }: OwnedRange): boolean {
     const { nodeId, replicas } = this.#options;
     return owners.length === replicas && owners.every((member) => member.nodeId !== nodeId);
   }

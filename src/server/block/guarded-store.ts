@@ -160,6 +160,10 @@ export class GuardedStore implements BlockStore {
     return this.#scan((store) => store.list(after, until, limit));
   }
 
+  digest(...call: Parameters<BlockStore['digest']>): ReturnType<BlockStore['digest']> {
+    return this.#scan((store) => store.digest(...call));
+  }
+
   listInDiskOrder(cursor: DiskCursor | undefined, limit: number): Promise<DiskPage> {
     return this.#scan((store) => store.listInDiskOrder(cursor, limit));
   }

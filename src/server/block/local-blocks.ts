@@ -1,8 +1,10 @@
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
 import { storedBlock } from '../../content/compressed-block.ts';
-import type { DeleteReply } from '../../gen/ringfs/v1/block.ts';
+import { isInIdRange } from '../../content/id-ranges.ts';
+import type { DeleteReply, RangeDigest } from '../../gen/ringfs/v1/block.ts';
 import {
   type BlockEntry,
   type BlockStore,
@@ -10,6 +12,7 @@ import {
   type BlockStoreStats,
   type DeleteOutcome,
   type HashedBlock,
+  type IdRange,
   type StoredBlock,
 } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
@@ -25,7 +28,6 @@ export class LocalBlocks {
   readonly #workers: BlockWorkers;
   readonly #buffers: Buffers;
   readonly #logger: Logger;
-  readonly #onPut: ((id: BlockId) => void) | undefined;
   /** Copies that did not match their hash, since the start. */
   corruptFound = 0;
   /** Bad copies that were replaced because the block was put again. */
@@ -47,10 +49,7 @@ export class LocalBlocks {
     readonly workers?: BlockWorkers;
     readonly buffers?: Buffers;
     readonly logger: Logger;
-    /** Called when `put` has stored a block, or has found it. */
-    readonly onPut?: (id: BlockId) => void;
   }) {
-    this.#onPut = components.onPut;
     this.#workers = components.workers ?? NO_WORKERS;
     this.#buffers = components.buffers ?? NO_POOL;
     this.store = components.store;
@@ -91,6 +90,19 @@ export class LocalBlocks {
     return this.drops.use(ids, async () => {
       const present = await (uploadedAt === 0 ? this.store.has(ids) : this.store.touch(ids, uploadedAt));
       return present.map((there, i) => there && !this.#bad.has(ids[i]!));
+    });
+  }
+
+  /**
+   * What `has` would say of all blocks in a range. The sum is empty if the range has a bad copy, or
+   * one that is being dropped. The asker then names the blocks, which ends such a drop.
+   */
+  digest(range: IdRange, onProgress?: () => void): Promise<RangeDigest> {
+    const hasAny = (ids: Iterable<BlockId>): boolean => [...ids].some((id) => isInIdRange(range, id));
+    return this.drops.use([], async () => {
+      const isDropping = hasAny(this.drops.ids());
+      const digest = await this.store.digest(range, onProgress);
+      return isDropping || hasAny(this.#bad) ? { ...digest, sum: EMPTY_BYTES } : digest;
     });
   }
 
@@ -141,7 +153,6 @@ export class LocalBlocks {
     try {
       const outcome = await this.#putInTurn(block, uploadedAt);
       if (outcome === 'replaced') this.replaced++;
-      this.#onPut?.(block.id);
       return { existed: outcome === 'existed' };
     } catch (error) {
       if (error instanceof BlockStoreError && error.code === 'no-space') this.refusedPuts++;

@@ -4,8 +4,9 @@ import { decodeBlock } from '../../content/block-coding.ts';
 import { receivedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool, NodeCallOptions } from '../../content/ring/block-node-pool.ts';
 import type { Member } from '../../core/chord/types.ts';
+import type { RangeDigest } from '../../gen/ringfs/v1/block.ts';
 import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
-import type { HashedBlock } from '../../ports/block-store.ts';
+import type { HashedBlock, IdRange } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Logger } from '../../ports/logger.ts';
 
@@ -41,6 +42,18 @@ export class PeerCopies {
     const reply = await this.call(member, { $case: 'has', value: { blockIds: ids.map(fromHex) } });
     if (reply?.$case !== 'has' || reply.value.present.length !== ids.length) return undefined;
     return new Map(ids.map((id, i) => [id, reply.value.present[i]!]));
+  }
+
+  /** Undefined if the node does not answer, or is of release 0.4. */
+  async digests(member: Member, ranges: readonly IdRange[]): Promise<readonly RangeDigest[] | undefined> {
+    const wire = ranges.map(({ after = '', until = '' }) => ({
+      after: fromHex(after),
+      until: fromHex(until),
+    }));
+    const reply = await this.call(member, { $case: 'digests', value: { ranges: wire } });
+    return reply?.$case === 'digests' && reply.value.digests.length === ranges.length
+      ? reply.value.digests
+      : undefined;
   }
 
   /** The first good copy from one of these nodes. */

@@ -1,15 +1,17 @@
-import { fromHex } from '../../base/bytes.ts';
+import { fromHex, toHex } from '../../base/bytes.ts';
+import type { BlockId } from '../../base/ids.ts';
 import {
   RECONCILE_BLOCKS_PER_SECOND,
   RECONCILE_PAGE_BLOCKS,
   RECONCILE_PAGE_PAUSE_MS,
+  RECONCILE_RUN_BLOCKS,
 } from '../../base/limits.ts';
+import { pagesOf } from '../../content/id-ranges.ts';
 import type { BlockCopy } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { pagesOf } from './walk.ts';
 
 export interface ReconcileComponents {
   readonly store: BlockStore;
@@ -25,18 +27,24 @@ export interface ReconcileComponents {
 }
 
 export interface ReconcileOptions {
-  /** Pause before each walk over all copies. */
+  /** Pause before each run. */
   readonly intervalMs: number;
 }
 
+const JOB = 'reconcile';
+
 /**
  * Finds copies that no file will ever refer to: uploads that were never committed, and copies on a
- * node that was away while their block was deleted. For that, it reports all copies of this node to
- * the metadata leader, slowly, one walk after the other. The leader answers with DeleteBlocks
- * later.
+ * node that was away while their block was deleted. For that, it reports the copies of this node to
+ * the metadata leader, which answers with DeleteBlocks later.
+ *
+ * Each run goes on where the last one has stopped. Identifiers are hashes, so its copies are a
+ * random sample. A run ends early if the sample has no garbage, and otherwise covers all copies.
  */
 export class Reconcile extends Chore {
   readonly #components: ReconcileComponents;
+  /** The present or the next run does not end early. */
+  #isWhole = false;
 
   constructor(components: ReconcileComponents, { intervalMs }: ReconcileOptions) {
     const { logger } = components;
@@ -48,21 +56,31 @@ export class Reconcile extends Chore {
     this.#components = components;
   }
 
-  /** Begins a walk now if none is under way. */
+  /** Covers all copies, from now on. */
   kick(): void {
+    this.#isWhole = true;
     if (!this.isRunning) void this.wake();
   }
 
   async #walk(): Promise<void> {
     const { store, report, nodes, timers, logger } = this.#components;
-    let unreferenced = 0;
-    for await (const page of pagesOf(store, RECONCILE_PAGE_BLOCKS)) {
-      unreferenced += await report(
-        page.map(({ id, length, uploadedAt }) => ({ blockId: fromHex(id), length, uploadedAt })),
-      );
-      const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
-      await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.signal);
+    const position = await store.position(JOB);
+    const start = position && (toHex(position) as BlockId);
+    let [reported, unreferenced] = [0, 0];
+    for (const range of start === undefined ? [{}] : [{ after: start }, { until: start }]) {
+      for await (const page of pagesOf(store, RECONCILE_PAGE_BLOCKS, range)) {
+        unreferenced += await report(
+          page.map(({ id, length, uploadedAt }) => ({ blockId: fromHex(id), length, uploadedAt })),
+        );
+        reported += page.length;
+        if (reported >= RECONCILE_RUN_BLOCKS && unreferenced === 0 && !this.#isWhole) {
+          return await store.setPosition(JOB, fromHex(page.at(-1)!.id));
+        }
+        const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
+        await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.signal);
+      }
     }
+    this.#isWhole = false;
     if (unreferenced > 0) logger.info({ unreferenced }, 'found copies that no file refers to');
   }
 }

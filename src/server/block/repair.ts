@@ -8,8 +8,8 @@ import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import { Chore } from '../../ports/chore.ts';
 import { JobProgress } from '../../ports/long-job.ts';
 import { Absences } from './absences.ts';
-import { CheckedRanges } from './checked-ranges.ts';
-import { type Amount, WalkProgress } from './drain.ts';
+import { differences } from './differences.ts';
+import { type Amount, plus, WalkProgress } from './drain.ts';
 import {
   DRAIN_WALK_INTERVAL_MS,
   REPAIR_DEBOUNCE_MS,
@@ -23,7 +23,6 @@ import {
 import { OwnersInOrder } from './owners-in-order.ts';
 import type { Presence } from './peer-copies.ts';
 import { type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
-import type { DoneAnswer } from './ring-driver.ts';
 import { fractionOf, pauseAfterWalkMs } from './walk.ts';
 import { isRefusal } from './wire.ts';
 
@@ -34,7 +33,6 @@ interface Copy {
 
 interface PageBlock extends Copy {
   readonly owners: readonly Member[];
-  readonly range: DoneAnswer;
 }
 
 interface Outcome {
@@ -56,7 +54,7 @@ interface PageOutcome {
 
 /**
  * Brings each block of this node to all of its owners. It walks over the blocks of this node every
- * minute, and over the ranges with new owners after a change of the ring. It asks the other owners
+ * minute, and after a change of the ring. Where the digests of the other owners differ, it asks
  * which of the blocks they have, and sends what they lack. It also replaces bad copies of this node
  * by good ones from other nodes.
  */
@@ -78,7 +76,6 @@ export class Repair extends Chore {
   #walkDueMs: number;
   /** The walk that follows a change of the ring. */
   #changeDueMs = Number.POSITIVE_INFINITY;
-  readonly #ranges = new CheckedRanges();
   #retryDueMs = Number.POSITIVE_INFINITY;
   readonly #progress = new WalkProgress();
   /** Of the last walk that has begun. Its blocks are spread evenly, and so are the missing copies. */
@@ -170,7 +167,6 @@ export class Repair extends Chore {
   /** Blocks may have new owners. Repeated changes put the walk off. */
   ringChanged(): void {
     this.#absences.ringChanged();
-    this.#ranges.ringChanged();
     this.#putWalksOff(REPAIR_DEBOUNCE_MS);
     this.runAfter(this.#pauseMs);
   }
@@ -178,11 +174,6 @@ export class Repair extends Chore {
   #putWalksOff(delayMs: number): void {
     this.#changeDueMs = this.#components.timers.nowMs() + delayMs;
     this.#walkDueMs = Math.max(this.#walkDueMs, this.#changeDueMs);
-  }
-
-  /** This node has stored a block for a client or for another node. */
-  blockPut(id: BlockId): void {
-    this.#ranges.blockPut(id);
   }
 
   /** Owners may lack copies: a node has restarted, or the registry has other owners. */
@@ -232,7 +223,7 @@ export class Repair extends Chore {
     const { timers } = this.#components;
     if (timers.nowMs() >= this.#retryDueMs) await this.#retry();
     const nowMs = timers.nowMs();
-    if (nowMs >= this.#walkDueMs) await this.#walk(true);
+    if (nowMs >= this.#walkDueMs) await this.#walk();
     else if (nowMs >= this.#changeDueMs) await this.#walkAfterChange();
     return this.#pauseMs;
   }
@@ -241,7 +232,7 @@ export class Repair extends Chore {
   async #walkAfterChange(): Promise<void> {
     const isDisputed = this.#components.ring.lostNodes().some((id) => this.#absences.isAlive(id));
     if (isDisputed) this.#putWalksOff(REPAIR_DISPUTE_PAUSE_MS);
-    else await this.#walk(this.#progress.draining || this.#doubts > this.#doubtsSettled);
+    else await this.#walk();
   }
 
   #interrupted(error: unknown): number {
@@ -299,12 +290,11 @@ export class Repair extends Chore {
     else if (this.#failedMore > 0) this.#scheduleWalk(0);
   }
 
-  /** Unless it `isFull`, a walk skips the ranges that have kept their owners since the last one. */
-  async #walk(isFull: boolean): Promise<void> {
+  async #walk(): Promise<void> {
     const { local, ring, timers, logger } = this.#components;
     const startMs = timers.nowMs();
     this.#changeDueMs = Number.POSITIVE_INFINITY;
-    if (isFull) this.#walkDueMs = Number.POSITIVE_INFINITY;
+    this.#walkDueMs = Number.POSITIVE_INFINITY;
     const doubts = this.#doubts;
     this.#walkRepairs = false;
     const urgent = this.#urgent;
@@ -317,18 +307,20 @@ export class Repair extends Chore {
     const job = new JobProgress(timers, stats.storedBytes);
     this.#job = job;
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
-    let blocks = 0;
+    let [blocks, listed] = [0, 0];
     let copyingMs = 0;
-    const owners = new OwnersInOrder(ring, this.#options.replicas);
-    for await (const page of this.#ranges.pages(local.store, owners, isFull)) {
-      blocks += page.length;
+    const components = { store: local.store, ring, peers: this.#copies };
+    const options = { ...this.#options, ownersExpected: (): number => this.#ownersExpected };
+    for await (const { agreed, page } of differences(components, options)) {
+      blocks += agreed.blocks + page.length;
+      listed += page.length;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
       const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
       const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
       if (this.#copies.sent.blocks > sentBefore) copyingMs += timers.nowMs() - pageStartMs;
       deferredBlocks += deferred;
       failedBlocks += failed;
-      this.#progress.page({ blocks: page.length, bytes: totalLength(page) }, left);
+      this.#progress.page(plus(agreed, { blocks: page.length, bytes: totalLength(page) }), left);
       const reached = page.length === 0 ? 0 : fractionOf(page.at(-1)!.id);
       job.doneBytes = Math.max(job.doneBytes, Math.floor(reached * job.totalBytes));
       await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
@@ -336,7 +328,6 @@ export class Repair extends Chore {
       if (this.#urgent) return this.#progress.abandon();
     }
     this.#progress.end();
-    this.#ranges.end();
     if (this.#walkLacksOwners) {
       // The ring lacks a living node, so this walk has not asked it.
       const pauseMs = pauseAfterWalkMs(timers.nowMs() - startMs, REPAIR_RETRY_MS);
@@ -350,14 +341,11 @@ export class Repair extends Chore {
     this.#planRetry(0);
     const tookMs = timers.nowMs() - startMs;
     const repaired = this.#copies.repaired - repairedBefore;
-    logger.info(
-      { blocks, repaired, failed: failedBlocks, tookMs },
-      isFull ? 'walked over all blocks' : 'walked over the ranges with new owners',
-    );
-    if (isFull) this.#planFullWalk(tookMs - copyingMs);
+    logger.info({ blocks, listed, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
+    this.#planWalk(tookMs - copyingMs);
   }
 
-  #planFullWalk(comparingMs: number): void {
+  #planWalk(comparingMs: number): void {
     const { timers } = this.#components;
     // While this node drains, walks may take half of the time.
     const watched = this.#progress.draining && !this.#progress.done;
@@ -375,10 +363,7 @@ export class Repair extends Chore {
     const { nodeId } = this.#options;
     const blocks: PageBlock[] = [];
     const owners = new OwnersInOrder(this.#components.ring, this.#options.replicas);
-    for (const { id, length } of copies) {
-      const range = await owners.rangeOf(id);
-      blocks.push({ id, length, range, owners: range.owners });
-    }
+    for (const { id, length } of copies) blocks.push({ id, length, owners: await owners.of(id) });
     const asked = new Map<string, { readonly member: Member; readonly ids: BlockId[] }>();
     for (const { id, owners } of blocks) {
       for (const member of owners) {
@@ -408,7 +393,6 @@ export class Repair extends Chore {
       ),
     );
     const left = blocks.filter((_, i) => !outcomes[i]!.everywhere);
-    for (const range of new Set(left.map((block) => block.range))) this.#ranges.lacksCopy(range);
     blocks.forEach(({ id }, i) => {
       if (!outcomes[i]!.failed) this.#failed.delete(id);
       else if (this.#failed.size < REPAIR_QUEUE_MAX) this.#failed.add(id);

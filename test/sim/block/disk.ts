@@ -180,6 +180,10 @@ export class DiskStore implements BlockStore {
     return this.#content.list(after, until, limit);
   }
 
+  digest(...[range]: Parameters<BlockStore['digest']>): ReturnType<BlockStore['digest']> {
+    return this.#content.digest(range);
+  }
+
   listInDiskOrder(...call: Parameters<BlockStore['listInDiskOrder']>): Promise<DiskPage> {
     return this.#content.listInDiskOrder(...call);
   }

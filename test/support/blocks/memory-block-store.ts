@@ -2,8 +2,10 @@ import { defined } from '../../../src/base/assert.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../../src/base/limits.ts';
 import { decompressed, storedBlock } from '../../../src/content/compressed-block.ts';
-import type { DiskCursor } from '../../../src/gen/ringfs/v1/block.ts';
-import type { StoredBlock } from '../../../src/ports/block-store.ts';
+import { isInIdRange } from '../../../src/content/id-ranges.ts';
+import { digestOf } from '../../../src/content/range-digests.ts';
+import type { DiskCursor, RangeDigest } from '../../../src/gen/ringfs/v1/block.ts';
+import type { IdRange, StoredBlock } from '../../../src/ports/block-store.ts';
 import {
   type BlockEntry,
   type BlockPlace,
@@ -153,6 +155,13 @@ export class MemoryBlockStore implements BlockStore {
       .sort()
       .slice(0, limit)
       .map((id) => this.#entry(id));
+  }
+
+  async digest(range: IdRange): Promise<RangeDigest> {
+    this.#assertOpen();
+    return digestOf(
+      [...this.blocks.keys()].filter((id) => isInIdRange(range, id)).map((id) => this.#entry(id)),
+    );
   }
 
   /** The place of a block stands for its segment. */

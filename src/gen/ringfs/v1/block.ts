@@ -78,6 +78,7 @@ export interface BlockRequest {
     | { $case: "locate"; value: LocateBlocks }
     | { $case: "fragments"; value: FragmentsRequest }
     | { $case: "tier"; value: TierCall }
+    | { $case: "digests"; value: DigestRanges }
     | undefined;
 }
 
@@ -104,6 +105,7 @@ export interface BlockReply {
     | { $case: "locate"; value: LocateReply }
     | { $case: "fragments"; value: FragmentsReply }
     | { $case: "tier"; value: TierCallReply }
+    | { $case: "digests"; value: DigestsReply }
     | undefined;
 }
 
@@ -264,6 +266,33 @@ export interface HasBlocks {
   blockIds: Uint8Array[];
   /** If not 0, the present copies count as uploaded again with this index. */
   uploadedAt?: number | undefined;
+}
+
+/** Sums up the copies on this node in ranges of identifiers. A node of release 0.4 lacks it. */
+export interface DigestRanges {
+  ranges: BlockIdRange[];
+}
+
+export interface BlockIdRange {
+  /** excluded; empty: from the first identifier on */
+  after: Uint8Array;
+  /** included; empty: up to the last identifier */
+  until: Uint8Array;
+}
+
+export interface DigestsReply {
+  /** in the order of the ranges */
+  digests: RangeDigest[];
+}
+
+export interface RangeDigest {
+  blocks: number;
+  bytes: number;
+  /**
+   * The XOR of the last 16 bytes of all identifiers. Empty if a copy in the range is bad, or is
+   * being dropped.
+   */
+  sum: Uint8Array;
 }
 
 /**
@@ -659,6 +688,9 @@ export const BlockRequest: MessageFns<BlockRequest> = {
       case "tier":
         TierCall.encode(message.body.value, writer.uint32(194).fork()).join();
         break;
+      case "digests":
+        DigestRanges.encode(message.body.value, writer.uint32(202).fork()).join();
+        break;
     }
     return writer;
   },
@@ -804,6 +836,14 @@ export const BlockRequest: MessageFns<BlockRequest> = {
             message.body = { $case: "tier", value: TierCall.decode(reader, reader.uint32()) };
             continue;
           }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.body = { $case: "digests", value: DigestRanges.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -874,6 +914,9 @@ export const BlockReply: MessageFns<BlockReply> = {
         break;
       case "tier":
         TierCallReply.encode(message.body.value, writer.uint32(194).fork()).join();
+        break;
+      case "digests":
+        DigestsReply.encode(message.body.value, writer.uint32(202).fork()).join();
         break;
     }
     return writer;
@@ -1026,6 +1069,14 @@ export const BlockReply: MessageFns<BlockReply> = {
             }
 
             message.body = { $case: "tier", value: TierCallReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.body = { $case: "digests", value: DigestsReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2106,6 +2157,223 @@ export const HasBlocks: MessageFns<HasBlocks> = {
             }
 
             message.uploadedAt = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDigestRanges(): DigestRanges {
+  return { ranges: [] };
+}
+
+export const DigestRanges: MessageFns<DigestRanges> = {
+  encode(message: DigestRanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ranges) {
+      BlockIdRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DigestRanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDigestRanges();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ranges.push(BlockIdRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBlockIdRange(): BlockIdRange {
+  return { after: new Uint8Array(0), until: new Uint8Array(0) };
+}
+
+export const BlockIdRange: MessageFns<BlockIdRange> = {
+  encode(message: BlockIdRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.after.length !== 0) {
+      writer.uint32(10).bytes(message.after);
+    }
+    if (message.until.length !== 0) {
+      writer.uint32(18).bytes(message.until);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BlockIdRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBlockIdRange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.after = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.until = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDigestsReply(): DigestsReply {
+  return { digests: [] };
+}
+
+export const DigestsReply: MessageFns<DigestsReply> = {
+  encode(message: DigestsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.digests) {
+      RangeDigest.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DigestsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDigestsReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.digests.push(RangeDigest.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRangeDigest(): RangeDigest {
+  return { blocks: 0, bytes: 0, sum: new Uint8Array(0) };
+}
+
+export const RangeDigest: MessageFns<RangeDigest> = {
+  encode(message: RangeDigest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.blocks !== 0) {
+      writer.uint32(8).uint64(message.blocks);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.sum.length !== 0) {
+      writer.uint32(26).bytes(message.sum);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RangeDigest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRangeDigest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.blocks = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.sum = reader.bytes();
             continue;
           }
         }

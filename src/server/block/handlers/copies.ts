@@ -1,18 +1,27 @@
 import { fromHex } from '../../../base/bytes.ts';
 import { BLOCK_IDS_PER_CALL_MAX } from '../../../base/limits.ts';
 import {
+  type BlockIdRange,
   CopyState,
   type DeleteBlocks,
+  type DigestRanges,
   type HasBlocks,
   type ListBlocks,
+  type RangeDigest,
   type VerifyBlocks,
 } from '../../../gen/ringfs/v1/block.ts';
 import type { ReplyBody } from '../../../ports/block-messages.ts';
+import type { IdRange } from '../../../ports/block-store.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { blockIdFromWire } from '../wire.ts';
 
 /** The requests with which servers and fsck look after the copies of this node. */
+
+const rangeFromWire = ({ after, until }: BlockIdRange): IdRange => ({
+  after: after.length === 0 ? undefined : blockIdFromWire(after),
+  until: until.length === 0 ? undefined : blockIdFromWire(until),
+});
 
 export async function has(context: BlockContext, request: HasBlocks): Promise<ReplyBody> {
   const ids = request.blockIds.map(blockIdFromWire);
@@ -21,8 +30,7 @@ export async function has(context: BlockContext, request: HasBlocks): Promise<Re
 }
 
 export async function list(context: BlockContext, request: ListBlocks): Promise<ReplyBody> {
-  const after = request.after.length === 0 ? undefined : blockIdFromWire(request.after);
-  const until = request.until.length === 0 ? undefined : blockIdFromWire(request.until);
+  const { after, until } = rangeFromWire(request);
   const limit = Math.min(request.limit || BLOCK_IDS_PER_CALL_MAX, BLOCK_IDS_PER_CALL_MAX);
   const entries = await context.local.store.list(after, until, limit);
   return {
@@ -34,6 +42,16 @@ export async function list(context: BlockContext, request: ListBlocks): Promise<
       end: entries.length < limit,
     },
   };
+}
+
+export async function digests(
+  { local }: BlockContext,
+  { ranges }: DigestRanges,
+  progress?: () => void,
+): Promise<ReplyBody> {
+  const found: RangeDigest[] = [];
+  for (const range of ranges) found.push(await local.digest(rangeFromWire(range), progress));
+  return { $case: 'digests', value: { digests: found } };
 }
 
 const STATES = { good: CopyState.GOOD, missing: CopyState.MISSING, corrupt: CopyState.CORRUPT } as const;

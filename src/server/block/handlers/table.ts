@@ -2,7 +2,7 @@ import type { ReplyBody, RequestBody } from '../../../ports/block-messages.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { confirm } from './confirm.ts';
-import { deleteBlocks, has, list, verify } from './copies.ts';
+import { deleteBlocks, digests, has, list, verify } from './copies.ts';
 import { get } from './get.ts';
 import { hello } from './hello.ts';
 import { info } from './info.ts';
@@ -29,6 +29,7 @@ const HANDLERS: {
   locate,
   has,
   list,
+  digests,
   delete: deleteBlocks,
   verify,
   confirm,

@@ -1,11 +1,11 @@
 import type { BlockId } from '../../../base/ids.ts';
+import { pagesOf } from '../../../content/id-ranges.ts';
 import { COLD_BLOCK_BYTES_MIN, FORM_QUESTIONS_MAX, TIER_TIMES_PER_AGE } from '../../../core/tiers/limits.ts';
 import { isSameForm } from '../../../core/tiers/tier.ts';
 import { FormState, type Tier } from '../../../gen/ringfs/v1/tiers.ts';
 import type { BlockEntry } from '../../../ports/block-store.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { REPAIR_PAGE_PAUSE_MS } from '../limits.ts';
-import { pagesOf } from '../walk.ts';
 import type { FormRow } from './form-rows.ts';
 import { CONVERT_INTERVAL_MS_MAX, CONVERT_PAUSE_MS_PER_COPY, ROUND_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';

@@ -22,7 +22,7 @@ function setUp(bytesPerSecond: number) {
   const [timers, logger, store] = [new VirtualTimers(), new RecordingLogger(), new MemoryBlockStore()];
   const other = { blocks: new Set<string>(), fails: false };
   const call: BlockNodePool['call'] = async (_, request) => {
-    if (other.fails) throw new Error('no answer');
+    if (other.fails || request.$case === 'digests') throw new Error('no answer');
     if (request.$case === 'has') {
       const present = request.value.blockIds.map((id) => other.blocks.has(toHex(id)));
       return { $case: 'has', value: { present } };

@@ -2,8 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { toHex } from '../../../../src/base/bytes.ts';
 import type { BlockId } from '../../../../src/base/ids.ts';
+import { isInIdRange } from '../../../../src/content/id-ranges.ts';
+import { digestOf } from '../../../../src/content/range-digests.ts';
 import type { BlockNodePool } from '../../../../src/content/ring/block-node-pool.ts';
 import type { BlockNodeState } from '../../../../src/gen/ringfs/v1/meta.ts';
+import type { IdRange } from '../../../../src/ports/block-store.ts';
+import { UnknownRequest } from '../../../../src/ports/rpc.ts';
 import { REPAIR_INTERVAL_MS, REPAIR_PAGE_BLOCKS } from '../../../../src/server/block/limits.ts';
 import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
 import { Repair } from '../../../../src/server/block/repair.ts';
@@ -33,9 +37,18 @@ async function walked() {
   const [timers, logger, store] = [new VirtualTimers(), new RecordingLogger(), new MemoryBlockStore()];
   const second = ['b', 'b', 'b', 'b'];
   const has: Record<string, Set<string>> = { b: new Set(blocks.map(({ id }) => id)), c: new Set() };
-  const seen = { asked: new Set<string>(), lost: [] as string[], listed: 0 };
+  const seen = { asked: new Set<string>(), lost: [] as string[], listed: 0, isOld: false };
   for (const { id, data } of blocks) store.blocks.set(id, data);
   const call: BlockNodePool['call'] = async (address, request) => {
+    if (request.$case === 'digests') {
+      if (seen.isOld) throw new UnknownRequest();
+      const digests = request.value.ranges.map(({ after, until }) => {
+        const range = { after: toHex(after) || undefined, until: toHex(until) || undefined } as IdRange;
+        const held = [...store.blocks].filter(([id]) => has[address]!.has(id) && isInIdRange(range, id));
+        return digestOf(held.map(([id, { length }]) => ({ id, length })));
+      });
+      return { $case: 'digests', value: { digests } };
+    }
     if (request.$case === 'has') {
       const ids = request.value.blockIds.map(toHex);
       for (const id of ids) seen.asked.add(id);
@@ -56,15 +69,15 @@ async function walked() {
     seen.listed += page.length;
     return page;
   };
-  const local: LocalBlocks = new LocalBlocks({ store, logger, onPut: (id) => repair.blockPut(id) });
+  const local = new LocalBlocks({ store, logger });
   const [ring, rateLimiter] = [{ lookup, lostNodes: () => seen.lost }, fixedPace(timers, 1e9)];
-  const repair: Repair = new Repair(
+  const repair = new Repair(
     { ring, pool: { call }, local, rateLimiter, timers, logger } as unknown as RepairComponents,
     { nodeId: 'a', replicas: 2, delayMs: 0 },
   );
   repair.start();
   await timers.advance(5_000);
-  assert.equal(seen.asked.size, blocks.length);
+  assert.equal(seen.asked.size, 0);
   /** The blocks about which other nodes are asked after a change of the ring. */
   const askedAfterChange = async (): Promise<string[]> => {
     seen.asked.clear();
@@ -84,7 +97,7 @@ describe('repair after a change of the ring', () => {
       assert.deepEqual(await askedAfterChange(), idsIn(range));
       assert.deepEqual([...has.c!].sort(), idsIn(range));
       assert.deepEqual(await askedAfterChange(), []);
-      assert.ok(seen.listed <= (ENDS.length + 1) * REPAIR_PAGE_BLOCKS, `${seen.listed} were listed`);
+      assert.ok(seen.listed <= ENDS.length + 1, `${seen.listed} were listed`);
       await repair.stop();
     });
   }
@@ -94,7 +107,7 @@ describe('repair after a change of the ring', () => {
     const missed = testBlocks(1, 17)[0]!;
     repair.ringChanged();
     await local.put(missed);
-    assert.deepEqual(await askedAfterChange(), [missed.id]);
+    assert.ok((await askedAfterChange()).length < REPAIR_PAGE_BLOCKS / 4);
     assert.ok(has.b!.has(missed.id));
     await repair.stop();
   });
@@ -111,13 +124,20 @@ describe('repair after a change of the ring', () => {
     await repair.stop();
   });
 
-  it('checks all blocks if a node has restarted, and still does so regularly', async () => {
-    const { has, repair, askedAfterChange } = await walked();
-    repair.copiesInDoubt();
+  it('finds lost copies in its regular walk, also at the ends of the ranges', async () => {
+    const { timers, has, seen, repair } = await walked();
+    const lost = ENDS.flatMap((_, range) => [idsIn(range)[0]!, idsIn(range).at(-1)!]);
+    for (const id of lost) has.b!.delete(id);
+    await timers.advance(REPAIR_INTERVAL_MS + 5_000);
+    assert.equal(has.b!.size, blocks.length);
+    assert.ok(seen.asked.size < blocks.length / 3, `${seen.asked.size} were asked for`);
+    await repair.stop();
+  });
+
+  it('names all blocks to a node that knows no digests', async () => {
+    const { seen, repair, askedAfterChange } = await walked();
+    seen.isOld = true;
     assert.equal((await askedAfterChange()).length, blocks.length);
-    has.b!.delete(blocks[0]!.id);
-    for (let ms = 0; ms <= REPAIR_INTERVAL_MS; ms += 5_000) await askedAfterChange();
-    assert.ok(has.b!.has(blocks[0]!.id));
     await repair.stop();
   });
 
@@ -131,5 +151,26 @@ describe('repair after a change of the ring', () => {
     await timers.advance(5_000);
     assert.equal(repair.job(), undefined);
     await repair.stop();
+  });
+});
+
+describe('the digest that a node tells', () => {
+  it('proves nothing for a range with a bad copy, or with one that is being dropped', async () => {
+    const store = new MemoryBlockStore();
+    const local = new LocalBlocks({ store, logger: new RecordingLogger() });
+    const [low, high] = testBlocks(2).sort((a, b) => (a.id < b.id ? -1 : 1));
+    for (const block of [low!, high!]) await local.put(block);
+    const proves = () =>
+      Promise.all(
+        [{ until: low!.id }, { after: low!.id }].map(
+          async (range) => (await local.digest(range)).sum.length > 0,
+        ),
+      );
+    await local.drops.begin([low!.id]);
+    assert.deepEqual(await proves(), [false, true]);
+    local.drops.end([low!.id]);
+    store.blocks.set(high!.id, low!.data);
+    assert.equal(await local.verify(high!.id), 'corrupt');
+    assert.deepEqual(await proves(), [true, false]);
   });
 });
