@@ -272,7 +272,7 @@ describe('block server with failures', () => {
     await cluster.put('a', testBlock(1));
     let asked = false;
     cluster.network.onDeliver = ({ from, to, kind, body }) => {
-      if (from !== 'a:1' || to !== 'c:1' || kind !== 'request' || body.$case !== 'has') return true;
+      if (from !== 'a:1' || to !== 'c:1' || kind !== 'request' || body.$case !== 'digests') return true;
       asked = true;
       return false;
     };
