@@ -1,4 +1,5 @@
 import { type Deferred, deferred, Semaphore, TaskGroup } from '../../base/async.ts';
+import { MIB } from '../../base/limits.ts';
 import { deadPartMin } from '../../core/space/dead-space.ts';
 import { compactionRates } from '../../core/space/job-rates.ts';
 import type { JobStatus } from '../../gen/ringfs/v1/block.ts';
@@ -46,7 +47,9 @@ export interface CompactionOptions {
 const PASS_INTERVAL_MS = 500;
 /** With room for fewer segments, a pass is eager, and does not give way to clients. */
 const LOW_SPACE_SEGMENTS = 4;
-const MOVES_IN_FLIGHT_MAX = 8;
+/** The moves under way share their syncs, so small records are many at a time. */
+const MOVES_IN_FLIGHT_MAX = 64;
+const MOVE_BYTES_IN_FLIGHT_MAX = 32 * MIB;
 const ERASE_ATTEMPTS_MAX = 5;
 /** Padding is less than two pages for each record of 1 MiB or more. */
 const PADDING_PART_MAX = 1 / 64;
@@ -262,6 +265,7 @@ export class Compaction extends Chore {
     const liveBefore = usage.live(segment);
     const file = await files.open(segment, 'read');
     const moves = new TaskGroup(MOVES_IN_FLIGHT_MAX);
+    const memory = new Semaphore(MOVE_BYTES_IN_FLIGHT_MAX);
     try {
       const options = { storeId, segment, from: SEGMENT_HEADER_BYTES, verifyContent: false };
       await scanSegment(file, options, async (record) => {
@@ -269,9 +273,11 @@ export class Compaction extends Chore {
         // one more unreferenced copy.
         if (!hasContent(record.type) && record.type !== RECORD_TOUCH) return;
         if (signal.aborted) return;
-        await moves.start(async () => {
-          if (await this.#c.store.move(segment, record)) await this.#moved(record, hurry);
-        });
+        const bytes = recordSize(record.type, record);
+        const move = async (): Promise<void> => {
+          if (!signal.aborted && (await this.#c.store.move(segment, record))) await this.#moved(bytes, hurry);
+        };
+        await moves.start(() => memory.run(move, bytes));
       });
     } catch (error) {
       // A bad sector would end each pass at this segment. So it is kept, like a damaged record.
@@ -291,8 +297,7 @@ export class Compaction extends Chore {
   }
 
   /** Compaction has no limit until clients wait longer: it must keep up with the deletes. */
-  async #moved(record: ScannedRecord, hurry: boolean): Promise<void> {
-    const bytes = recordSize(record.type, record);
+  async #moved(bytes: number, hurry: boolean): Promise<void> {
     if (this.#progress !== undefined) this.#progress.doneBytes += bytes;
     if (hurry || this.#isLow || this.#freed !== undefined) return;
     await this.#pace.take(this.#givesWay ? bytes : 0, this.signal);

@@ -76,8 +76,8 @@ describe('the model of health', () => {
     const clients = [0, 1].map(() => [{ ...peer('s2'), unreachable: true }]);
     const findings = [0, 300].map((lagMs) => {
       const model = new HealthModel();
-      run(model, 0, 10, { clients, lagMs: { s1: lagMs, s2: lagMs, s3: lagMs } });
-      return model.findings(10_000).length;
+      run(model, 0, 40, { clients, lagMs: { s1: lagMs, s2: lagMs, s3: lagMs } });
+      return model.findings(40_000).length;
     });
     assert.deepEqual(findings, [1, 0]);
   });
