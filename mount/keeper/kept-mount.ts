@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ifReadable, readProc } from '../../src/io/os/if-readable.ts';
+import { isInMemory } from '../../src/io/os/in-memory.ts';
 import { isRunning, ownPidSpace, startTicksOf } from '../../src/io/os/process-state.ts';
 import { rewriteFile } from '../../src/io/os/state-file.ts';
 import { isPrivateFolder } from '../../src/io/os/state-folder.ts';
@@ -69,7 +70,6 @@ export interface KeptMount {
 /** The sticky bit keeps systemd-tmpfiles(8) from deleting an old file. */
 export const KEPT_FILE_MODE = 0o1600;
 const STATE_FILE = 'keeper.json';
-const TMPFS_MAGIC = 0x0102_1994;
 
 export const bootId = (): string => readProc('sys/kernel/random/boot_id').trim();
 
@@ -86,8 +86,6 @@ export const isAlive = ({ pid, startTicks, pidSpace }: ProcessId): boolean =>
 export const hasWorker = ({ state }: KeptMount): boolean => state.isServing && isAlive(state.worker);
 
 export const memoryFolder = (folder: string): string => join(folder, 'memory');
-
-const isInMemory = (path: string): boolean => ifReadable(() => fs.statfsSync(path).type) === TMPFS_MAGIC;
 
 /** On a disk, the kernel would write the intent log back all the time, and unencrypted. */
 function keptRoot(): string {

@@ -1,48 +1,26 @@
-import { forEachLimited } from '../base/async.ts';
-import { fromHex, toHex } from '../base/bytes.ts';
+import { forEachOf } from '../base/async.ts';
+import { fromHex } from '../base/bytes.ts';
+import { getOrInsert } from '../base/get-or-insert.ts';
 import type { BlockId } from '../base/ids.ts';
 import { formsIn } from '../content/block-form.ts';
 import { BackupIndex, type Bundle } from '../gen/ringfs/v1/backup.ts';
 import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
+import { BlockSet } from './block-set.ts';
+import { listBundles } from './bundle-names.ts';
 import { BUNDLES_IN_FLIGHT_MAX, INDEX_BLOCKS_MAX } from './limits.ts';
+import { Listings, type Location } from './listings.ts';
 import { putNamed, readNamed } from './named-objects.ts';
 import { readObject } from './read-object.ts';
+import { Bits, type Scratch } from './scratch/scratch.ts';
 
 export const INDEXES = 'index';
-const BUNDLE_NAME = /^data\/[0-9a-f]{2}\/[0-9a-f]{30}$/;
 
-/** Best first. `noted`: an earlier run has found damage there. `bad`: this run has. */
-const STATES = ['good', 'noted', 'bad'] as const;
+export type Bundles = AsyncIterable<Bundle> | Iterable<Bundle>;
 
-export interface Location {
-  readonly bundle: Pick<Bundle, 'name' | 'size'>;
-  readonly offset: number;
-  readonly size: number;
-  state: (typeof STATES)[number];
-}
-
-/** The bytes of the blocks that a bundle is listed with. */
-export const listedBytes = ({ blocks }: Bundle): number => blocks.reduce((sum, { size }) => sum + size, 0);
-
-/** Throws ObjectStoreError. */
-export async function listBundles(store: ObjectStore): Promise<string[]> {
-  const names: string[] = [];
-  for await (const name of store.list('data/')) if (BUNDLE_NAME.test(name)) names.push(name);
-  return names;
-}
-
-function byBundle(located: Iterable<readonly [BlockId, Location | undefined]>): Bundle[] {
-  const bundles = new Map<string, Bundle>();
-  for (const [id, location] of located) {
-    if (location === undefined) continue;
-    const bundle = bundles.get(location.bundle.name) ?? { ...location.bundle, blocks: [] };
-    bundle.blocks.push({ id: fromHex(id), offset: location.offset, size: location.size });
-    bundles.set(bundle.name, bundle);
-  }
-  return [...bundles.values()];
-}
-
-/** Where the blocks of a repository are. The methods throw ObjectStoreError. */
+/**
+ * Where the blocks of a repository are. All that grows with them is in the scratch. The methods
+ * throw ObjectStoreError and BackupError.
+ */
 export class BlockIndex {
   /** Of all index objects that could be read. */
   readonly names = new Set<string>();
@@ -50,86 +28,102 @@ export class BlockIndex {
   readonly unreadable: string[] = [];
   /** Of those that list damage. */
   readonly notesOfDamage = new Set<string>();
-  /** Of all bundles that these indexes list. */
-  readonly bundleNames = new Set<string>();
-  /** Of the bundles that are listed with all their blocks. */
-  readonly #fullyListed = new Set<string>();
-  readonly #best = new Map<BlockId, Location>();
-  /** All locations of the few blocks that have several, best first. */
-  readonly #several = new Map<BlockId, Location[]>();
-  readonly #unnoted: (readonly [BlockId, Location])[] = [];
+  readonly listings: Listings;
+  /** The rows of the copies that were good until this run has read them. */
+  #unnoted: Bits;
   readonly #store: ObjectStore;
 
-  private constructor(store: ObjectStore) {
+  private constructor(store: ObjectStore, scratch: Scratch) {
     this.#store = store;
+    this.listings = new Listings(scratch);
+    this.#unnoted = new Bits(scratch);
   }
 
-  static async load(store: ObjectStore): Promise<BlockIndex> {
-    const index = new BlockIndex(store);
-    const { found } = await readNamed(store, INDEXES, (bytes) => BackupIndex.decode(bytes));
-    const objects = [...found].sort(([a], [b]) => (a < b ? -1 : 1));
-    const damaged = new Set<string>();
-    for (const [name, object] of objects) {
-      if (object === undefined) index.unreadable.push(name);
-      else index.names.add(name);
-      if (object?.damaged !== true) continue;
-      index.notesOfDamage.add(name);
-      for (const bundle of object.bundles) {
-        for (const { id } of bundle.blocks) damaged.add(`${bundle.name} ${toHex(id)}`);
+  static async load(store: ObjectStore, scratch: Scratch): Promise<BlockIndex> {
+    const index = new BlockIndex(store, scratch);
+    const { listings } = index;
+    const notes = new Listings(scratch);
+    for await (const { id, object, isAbsent } of readNamed(store, INDEXES, (bytes) =>
+      BackupIndex.decode(bytes),
+    )) {
+      if (object === undefined) {
+        if (!isAbsent) index.unreadable.push(id);
+        continue;
       }
+      index.names.add(id);
+      if (object.damaged) index.notesOfDamage.add(id);
+      for (const bundle of object.bundles) (object.damaged ? notes : listings).put(bundle, 'append');
     }
-    for (const [, object] of objects) {
-      for (const bundle of object?.damaged === false ? object.bundles : []) index.#add(bundle, damaged);
+    await listings.settle();
+    await notes.settle();
+    for await (const { name, blocks } of notes.bundles(() => true)) {
+      for (const { id } of blocks) {
+        const row = listings.copyIn(name, id);
+        if (row !== undefined) listings.setState(row, 'noted');
+      }
     }
     return index;
   }
 
+  newSet(): BlockSet {
+    return new BlockSet(this.listings);
+  }
+
   /** Reads the bundles that may have blocks which no index lists, and returns these blocks. */
-  async scan(signal?: AbortSignal): Promise<Set<BlockId>> {
-    const added = new Set<BlockId>();
-    const names = (await listBundles(this.#store)).filter((name) => !this.#fullyListed.has(name));
-    await forEachLimited(names, BUNDLES_IN_FLIGHT_MAX, async (name) => {
+  async scan(signal?: AbortSignal): Promise<BlockSet> {
+    const { listings } = this;
+    const added = this.newSet();
+    await forEachOf(listBundles(this.#store), BUNDLES_IN_FLIGHT_MAX, async (name) => {
       signal?.throwIfAborted();
-      const bytes = await readObject(this.#store, name);
+      const bytes = listings.isFull(name) ? undefined : await readObject(this.#store, name);
       if (bytes === undefined) return;
-      const forms = [...formsIn(bytes)].filter(({ id }) => this.#locationIn(name, id) === undefined);
+      const forms = [...formsIn(bytes)].filter(({ id }) => listings.copyIn(name, id) === undefined);
+      const blocks = forms.map((form) => ({ ...form, id: fromHex(form.id) }));
+      listings.put({ name, size: bytes.length, blocks }, 'add');
       for (const { id } of forms) added.add(id);
-      this.#add({
-        name,
-        size: bytes.length,
-        blocks: forms.map((form) => ({ ...form, id: fromHex(form.id) })),
-      });
     });
     return added;
   }
 
   /** Whether a backup may leave the block out. */
   has(id: BlockId): boolean {
-    return this.#best.get(id)?.state === 'good';
-  }
-
-  /** All blocks for which `has` holds. */
-  ids(): BlockId[] {
-    return [...this.#best.keys()].filter((id) => this.has(id));
+    return this.#isGood(this.listings.copiesOf(id)[0]);
   }
 
   /** The best location. */
   find(id: BlockId): Location | undefined {
-    return this.#best.get(id);
+    const [best] = this.listings.copiesOf(id);
+    return best === undefined ? undefined : this.listings.locationAt(best);
   }
 
   /** Best first. */
   locationsOf(id: BlockId): readonly Location[] {
-    const best = this.#best.get(id);
-    return this.#several.get(id) ?? (best === undefined ? [] : [best]);
+    return this.listings.copiesOf(id).map((row) => this.listings.locationAt(row));
+  }
+
+  /** Whether the block was bad in this bundle, and may be good in another one. */
+  hasUntriedCopy(id: Uint8Array, bundle: string): boolean {
+    const { listings } = this;
+    const copies = listings.copiesOf(id);
+    const isBad = (row: number): boolean => listings.stateAt(row) === 'bad';
+    return copies.length > 1 && isBad(listings.copyIn(bundle, id)!) && !isBad(copies[0]!);
+  }
+
+  /** Those of the blocks for which `has` does not hold. */
+  lacking(blocks: BlockSet): Promise<BlockSet> {
+    return blocks.filter((number) => !this.#isGood(this.listings.copiesAt(number)[0]));
+  }
+
+  /** Those of the blocks whose number of locations, good or not, is accepted. */
+  withCopies(blocks: BlockSet, accepts: (count: number) => boolean): Promise<BlockSet> {
+    return blocks.filter((number) => accepts(this.listings.copiesAt(number).length));
   }
 
   /** Records whether a block could be read in one of its bundles. */
   learn(id: BlockId, bundle: string, isGood: boolean): void {
-    const location = this.#locationIn(bundle, id)!;
-    if (location.state === 'good' && !isGood) this.#unnoted.push([id, location]);
-    location.state = isGood ? 'good' : 'bad';
-    this.#rank(id, this.locationsOf(id));
+    const row = this.listings.copyIn(bundle, id)!;
+    if (this.#isGood(row) && !isGood) this.#unnoted.add(row);
+    this.listings.setState(row, isGood ? 'good' : 'bad');
   }
 
   /**
@@ -137,8 +131,10 @@ export class BlockIndex {
    * again. False if the store refuses it; the store may be read-only.
    */
   async noteDamage(): Promise<boolean> {
-    const bundles = byBundle(this.#unnoted.splice(0).filter(([, { state }]) => state === 'bad'));
-    if (bundles.length === 0) return true;
+    const [{ listings }, unnoted] = [this, this.#unnoted];
+    if (unnoted.size === 0) return true;
+    this.#unnoted = new Bits(listings.scratch);
+    const bundles = listings.bundles((row) => unnoted.has(row) && listings.stateAt(row) === 'bad');
     try {
       for (const name of await this.write(bundles, { damaged: true })) this.notesOfDamage.add(name);
       return true;
@@ -148,63 +144,61 @@ export class BlockIndex {
     }
   }
 
-  /** The bundles of these blocks, each with only these. Blocks without a location are left out. */
+  /** The bundles of a few blocks, each with only these. Blocks without a location are left out. */
   bundlesOf(ids: Iterable<BlockId>): Bundle[] {
-    return byBundle(Array.from(ids, (id) => [id, this.#best.get(id)] as const));
+    const bundles = new Map<string, Bundle>();
+    for (const id of ids) {
+      const location = this.find(id);
+      if (location === undefined) continue;
+      const { bundle, offset, size } = location;
+      const { blocks } = getOrInsert(bundles, bundle.name, (): Bundle => ({ ...bundle, blocks: [] }));
+      blocks.push({ id: fromHex(id), offset, size });
+    }
+    return [...bundles.values()];
   }
 
-  /** Like `bundlesOf`, for all good locations except the best ones of `used`. */
-  unusedBy(used: ReadonlySet<BlockId>): Bundle[] {
-    const copies = this.ids().flatMap((id) =>
-      this.locationsOf(id)
-        .slice(used.has(id) ? 1 : 0)
-        .map((location) => [id, location] as const),
+  /** `bundlesOf` for any number of blocks. It takes the locations that are best when it gets there. */
+  bundlesWith(blocks: BlockSet): Bundles {
+    const { listings } = this;
+    if (blocks.size === 0) return [];
+    return listings.bundles(
+      (row) => blocks.numbers.has(listings.numberAt(row)) && listings.copiesAt(row)[0] === row,
     );
-    return byBundle(copies.filter(([, { state }]) => state === 'good'));
   }
 
-  /** Stores the list in as many objects as it needs, and at least one. */
-  async write(bundles: readonly Bundle[], { damaged = false } = {}): Promise<string[]> {
-    const parts: Bundle[][] = [[]];
+  /** Like `bundlesWith`, for all good locations except the best ones of `used`. */
+  unusedBy(used: BlockSet): Bundles {
+    const { listings } = this;
+    return listings.bundles(
+      (row) =>
+        this.#isGood(row) &&
+        listings.copiesAt(row).includes(row, used.numbers.has(listings.numberAt(row)) ? 1 : 0),
+    );
+  }
+
+  /** Stores the list in as many objects as it needs. Unless it is of damage, that is at least one. */
+  async write(bundles: Bundles, { damaged = false } = {}): Promise<string[]> {
+    const names: string[] = [];
+    const part: Bundle[] = [];
+    const put = async (): Promise<void> => {
+      const bytes = BackupIndex.encode({ bundles: part.splice(0), replaces: [], damaged }).finish();
+      names.push(await putNamed(this.#store, INDEXES, bytes));
+      this.names.add(names.at(-1)!);
+    };
     let blocks = 0;
-    for (const bundle of bundles) {
+    for await (const bundle of bundles) {
       if (blocks >= INDEX_BLOCKS_MAX) {
-        parts.push([]);
+        await put();
         blocks = 0;
       }
-      parts.at(-1)!.push(bundle);
+      part.push(bundle);
       blocks += bundle.blocks.length + 1;
     }
-    const names: string[] = [];
-    for (const part of parts) {
-      const object = { bundles: part, replaces: [], damaged };
-      names.push(await putNamed(this.#store, INDEXES, BackupIndex.encode(object).finish()));
-      this.names.add(names.at(-1)!);
-    }
+    if (part.length > 0 || !damaged) await put();
     return names;
   }
 
-  #add(listed: Bundle, damaged?: ReadonlySet<string>): void {
-    const { name } = listed;
-    if (!BUNDLE_NAME.test(name)) return;
-    this.bundleNames.add(name);
-    if (listedBytes(listed) === listed.size) this.#fullyListed.add(name);
-    const bundle = { name, size: listed.size };
-    for (const { offset, size, ...block } of listed.blocks) {
-      const id = toHex(block.id) as BlockId;
-      if (size === 0 || this.#locationIn(name, id) !== undefined) continue;
-      const state = damaged?.has(`${name} ${id}`) === true ? 'noted' : 'good';
-      this.#rank(id, [...this.locationsOf(id), { bundle, offset, size, state }]);
-    }
-  }
-
-  #locationIn(name: string, id: BlockId): Location | undefined {
-    return this.locationsOf(id).find(({ bundle }) => bundle.name === name);
-  }
-
-  #rank(id: BlockId, locations: readonly Location[]): void {
-    const ranked = locations.toSorted((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-    this.#best.set(id, ranked[0]!);
-    if (ranked.length > 1) this.#several.set(id, ranked);
+  #isGood(row: number | undefined): boolean {
+    return row !== undefined && this.listings.stateAt(row) === 'good';
   }
 }

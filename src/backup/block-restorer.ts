@@ -4,11 +4,12 @@ import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BlockUploader } from '../client/tree/block-uploader.ts';
 import type { Commit } from '../client/tree/op-queue.ts';
-import { extentsByBlock, type UsedRanges } from '../content/used-ranges.ts';
+import { extentsByBlock } from '../content/used-ranges.ts';
 import { extentsSentBy, withExtents } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import { DamageError } from './backup-error.ts';
+import type { BlockUses } from './block-uses.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf } from './repository.ts';
 import { type Packs, SmallFiles, type SmallFilesComponents } from './small-files.ts';
@@ -28,13 +29,11 @@ const naming = <T>(path: Uint8Array, work: Promise<T>): Promise<T> =>
 /** Puts the blocks of a backup into the ring, ahead of the commits that name them. */
 export class BlockRestorer {
   uncommittedBytes = 0;
-  /** The ring gets only these ranges of these blocks. It must be set before the first `prepare`. */
-  usedRanges: ReadonlyMap<BlockId, UsedRanges> = new Map();
+  /** The ring gets only the used ranges of a block. It must be set before the first `prepare`. */
+  uses: BlockUses | undefined;
   readonly #c: BlockRestorerComponents;
   readonly #puts = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
   readonly #uploader: BlockUploader;
-  /** The blocks that the ring has got in place of those in `usedRanges`. */
-  readonly #trimmed = new Map<BlockId, Pick<Extent, 'blockId' | 'blockLength'>>();
   readonly #small: SmallFiles;
   /** The packs of the commit under way. The leader may ask for them again. */
   #packs: readonly HashedBlock[] = [];
@@ -108,10 +107,11 @@ export class BlockRestorer {
 
   /** The same extent with the block that the ring has. */
   #inTrimmed(extent: Extent): Extent {
+    if (this.uses === undefined || extent.blockId.length === 0) return extent;
     const id = idOf(extent.blockId);
-    const blockOffset = this.usedRanges.get(id)?.placeOf(extent);
+    const blockOffset = this.uses.rangesOf(id)?.placeOf(extent);
     if (blockOffset === undefined) return extent;
-    return { ...extent, ...defined(this.#trimmed.get(id), 'a trimmed block'), blockOffset };
+    return { ...extent, ...defined(this.uses.trimmedOf(id), 'a trimmed block'), blockOffset };
   }
 
   /** Resolves with the index that was known before. */
@@ -119,10 +119,10 @@ export class BlockRestorer {
     const { repository, present, put } = this.#c;
     const uploadedAt = present.seenIndex();
     let block = await this.#blockOf(extent);
-    const used = this.usedRanges.get(id);
+    const used = this.uses?.rangesOf(id);
     if (used !== undefined) {
       block = repository.blockOf(used.trim(repository.contentOf(block)));
-      this.#trimmed.set(id, { blockId: fromHex(block.id), blockLength: block.data.length });
+      this.uses?.setTrimmed(id, { blockId: fromHex(block.id), blockLength: block.data.length });
     }
     await put(block);
     return uploadedAt;

@@ -7,8 +7,9 @@ import type { BackupPage, Bundle } from '../gen/ringfs/v1/backup.ts';
 import { unlessLost } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { Clock } from '../ports/clock.ts';
+import type { BlockSet } from './block-set.ts';
 import { BundleWriter } from './bundle-writer.ts';
-import { BLOCKS_IN_FLIGHT_MAX, INDEX_INTERVAL_MS } from './limits.ts';
+import { BLOCKS_IN_FLIGHT_MAX, INDEX_BLOCKS_MAX, INDEX_INTERVAL_MS } from './limits.ts';
 import type { Lock } from './lock.ts';
 import type { Repository } from './repository.ts';
 
@@ -22,22 +23,27 @@ export interface BlockSenderComponents {
 /** Stores the blocks that a repository lacks. A method throws what an earlier block has thrown. */
 export class BlockSender {
   /** Blocks of which the cluster has no good copy. */
-  readonly lost = new Set<BlockId>();
+  readonly lost: BlockSet;
   readonly #c: BlockSenderComponents;
   readonly #bundles: BundleWriter;
   readonly #fetches = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
-  readonly #sent = new Set<BlockId>();
+  readonly #sent: BlockSet;
   readonly #unindexed: Bundle[] = [];
+  #unindexedBlocks = 0;
   #indexedMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: BlockSenderComponents) {
     this.#c = components;
+    this.lost = components.repository.index.newSet();
+    this.#sent = components.repository.index.newSet();
     this.#bundles = new BundleWriter({
       store: components.repository.store,
       random: components.random,
       onStored: async (bundle) => {
         this.#unindexed.push(bundle);
-        if (components.timers.nowMs() - this.#indexedMs >= INDEX_INTERVAL_MS) await this.writeIndex();
+        this.#unindexedBlocks += bundle.blocks.length;
+        const isDue = components.timers.nowMs() - this.#indexedMs >= INDEX_INTERVAL_MS;
+        if (isDue || this.#unindexedBlocks >= INDEX_BLOCKS_MAX) await this.writeIndex();
       },
     });
   }
@@ -48,8 +54,7 @@ export class BlockSender {
 
   /** Resolves when the block is on its way. */
   async block(id: BlockId, fetch: () => Promise<HashedBlock>): Promise<void> {
-    if (this.#sent.has(id) || this.#c.repository.index.has(id)) return;
-    this.#sent.add(id);
+    if (this.#c.repository.index.has(id) || !this.#sent.add(id)) return;
     await this.#fetches.start(async () => {
       const block = await fetch().catch(unlessLost);
       if (block === undefined) this.lost.add(id);
@@ -79,6 +84,7 @@ export class BlockSender {
   async writeIndex(): Promise<void> {
     const { repository, lock, timers } = this.#c;
     this.#indexedMs = timers.nowMs();
+    this.#unindexedBlocks = 0;
     // Without the lock, a prune may have deleted them.
     await lock.confirm();
     if (this.#unindexed.length > 0) await repository.index.write(this.#unindexed.splice(0));

@@ -13,7 +13,6 @@ import type { ContentKey } from '../ports/transport-keys.ts';
 import type { VersionService } from '../ports/versions.ts';
 import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
-import { DamageCheck } from './damage.ts';
 import { Lock, type LockComponents } from './lock.ts';
 import {
   type Backup,
@@ -27,14 +26,16 @@ import {
 } from './manifests.ts';
 import { checkOwner, claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
-import { reachOf } from './reach.ts';
 import { addReceipts } from './receipts.ts';
 import { type Entry, Repository } from './repository.ts';
+import type { Scratch } from './scratch/scratch.ts';
 import { type Base, TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
+import { isStillWhole } from './whole-base.ts';
 
 export interface CreateComponents
   extends LockComponents,
     Pick<TreeSaverComponents, 'fetch' | 'blocks' | 'trims' | 'signal'> {
+  readonly scratch: Scratch;
   readonly snapshots: SnapshotService;
   readonly versions: Pick<VersionService, 'holding' | 'changed' | 'setMilestone'>;
   readonly cluster: Marker & { readonly epoch: string };
@@ -63,6 +64,9 @@ interface Directory {
   readonly subtree: string;
 }
 
+/** With more names, a manifest would be larger than the largest block. */
+const INDEXES_NAMED_MAX = 50_000;
+
 /** For `catch`: undefined if history does not have the moment. */
 const unlessGone = unless('ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES');
 
@@ -90,10 +94,11 @@ export async function createBackup(
     const { backups } = await readManifests(store);
     const origin = await originOf(c, directory);
     if (!adopts) checkOwner(backups, origin);
-    const repository = await Repository.open(store, marker, c.key);
+    const repository = await Repository.open(c, marker, c.key);
     const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
     // Entries that are taken over would bring the packs of an untrimmed backup along.
-    const whole = await wholeBase(repository, c.trims && last?.trimmed !== true ? undefined : last, signal);
+    const usable = c.trims && last?.trimmed !== true ? undefined : last;
+    const whole = (await isStillWhole(repository, usable, c)) ? usable : undefined;
     const sender = new BlockSender({ ...c, repository, lock });
     const baseMoment = (await snapshots.find('-0s', signal).catch(unlessGone))?.moment ?? 0;
     const save = async (snapshot: Snapshot): Promise<Created> => {
@@ -108,6 +113,7 @@ export async function createBackup(
         before,
       );
       const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
+      const { names } = repository.index;
       const manifest: BackupManifest = {
         ...saved,
         time,
@@ -123,9 +129,9 @@ export async function createBackup(
         milestones: relevant(await versions.setMilestone(signal), backups),
         // A backup that lacks files is no base, so the next one tries them again.
         baseMoment: saved.omittedFiles === 0 ? baseMoment : 0,
-        indexes: [...repository.index.names],
+        indexes: names.size > INDEXES_NAMED_MAX ? [] : [...names],
       };
-      await new Catalog(store).update(objectNames(backups, manifest.indexes));
+      await new Catalog(store).update(objectNames(backups, names));
       await lock.confirm();
       const id = await putNamed(store, MANIFESTS, BackupManifest.encode(manifest).finish());
       await addReceipts(store, [...backups, { id }]);
@@ -149,22 +155,6 @@ export async function createBackup(
 function relevant(descent: readonly Milestone[], backups: readonly Backup[]): Milestone[] {
   const timelines = new Set(backups.map(({ milestones }) => milestones.at(-1)?.timeline));
   return descent.filter((each) => each === descent.at(-1) || timelines.has(each.timeline));
-}
-
-/**
- * Takes missing bundles and damaged pages out of the index, so that their blocks are sent again.
- * Returns the last backup if it is still whole. Only then may its directories be taken over.
- */
-async function wholeBase(
-  repository: Repository,
-  last: Backup | undefined,
-  signal: AbortSignal | undefined,
-): Promise<Backup | undefined> {
-  const { index } = repository;
-  await new DamageCheck(repository, { signal }).probe(index.ids());
-  const { blocks, lostPages } = await reachOf(repository, last === undefined ? [] : [last.page], signal);
-  await index.noteDamage();
-  return lostPages.size === 0 && [...blocks].every((id) => index.has(id)) ? last : undefined;
 }
 
 type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'unreadableFiles'> &

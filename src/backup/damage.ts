@@ -1,7 +1,8 @@
-import { forEachLimited } from '../base/async.ts';
-import type { BlockId } from '../base/ids.ts';
+import { forEachOf, Semaphore } from '../base/async.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { Bundles } from './block-index.ts';
+import type { BlockSet } from './block-set.ts';
 import { BLOCKS_IN_FLIGHT_MAX, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
 import { readObject } from './read-object.ts';
 import { idOf, type Repository } from './repository.ts';
@@ -18,6 +19,8 @@ export interface CheckOptions {
 export class DamageCheck {
   readonly #repository: Repository;
   readonly #options: CheckOptions;
+  /** Many probes run at a time, and whole bundles are large. */
+  readonly #reads = new Semaphore(BUNDLES_IN_FLIGHT_MAX);
 
   constructor(repository: Repository, options: CheckOptions = {}) {
     this.#repository = repository;
@@ -25,25 +28,25 @@ export class DamageCheck {
   }
 
   /** Returns the blocks without a good copy. It reads a bundle only if that lacks its last byte. */
-  probe(ids: Iterable<BlockId>): Promise<BlockId[]> {
+  probe(blocks: BlockSet): Promise<BlockSet> {
     const { store, index } = this.#repository;
-    return this.#lacking([...ids], BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
+    return this.#lacking(blocks, BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
       const end = await readObject(store, bundle.name, { offset: bundle.size - 1, length: 1 });
       // A note of damage is checked again, because the store may have recovered.
       if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id)))) {
-        await this.#read(bundle);
+        await this.#reads.run(() => this.#read(bundle));
       }
     });
   }
 
   /** Returns the blocks without a good copy. It compares each block with its hash. */
-  read(ids: Iterable<BlockId>): Promise<BlockId[]> {
-    return this.#lacking([...ids], BUNDLES_IN_FLIGHT_MAX, (bundle) => this.#read(bundle));
+  read(blocks: BlockSet): Promise<BlockSet> {
+    return this.#lacking(blocks, BUNDLES_IN_FLIGHT_MAX, (bundle) => this.#read(bundle));
   }
 
   /** Compares each listed block with its hash. */
-  async readBundles(bundles: readonly Bundle[]): Promise<void> {
-    await forEachLimited(bundles, BUNDLES_IN_FLIGHT_MAX, (bundle) => {
+  async readBundles(bundles: Bundles): Promise<void> {
+    await forEachOf(bundles, BUNDLES_IN_FLIGHT_MAX, (bundle) => {
       this.#options.signal?.throwIfAborted();
       return this.#read(bundle);
     });
@@ -57,22 +60,23 @@ export class DamageCheck {
 
   /** Each round takes the next location of the blocks that were bad in the round before. */
   async #lacking(
-    ids: BlockId[],
+    blocks: BlockSet,
     limit: number,
     check: (bundle: Bundle) => Promise<void>,
-  ): Promise<BlockId[]> {
+  ): Promise<BlockSet> {
     const { index } = this.#repository;
     const { signal, onBundle } = this.#options;
-    for (let open = ids; open.length > 0; ) {
-      const tried = open.map((id) => index.find(id));
-      await forEachLimited(index.bundlesOf(open), limit, async (bundle) => {
+    for (let open = blocks; open.size > 0; ) {
+      const next = index.newSet();
+      await forEachOf(index.bundlesWith(open), limit, async (bundle) => {
         signal?.throwIfAborted();
         await check(bundle);
+        for (const { id } of bundle.blocks) if (index.hasUntriedCopy(id, bundle.name)) next.add(id);
         onBundle?.(bundle);
       });
-      open = open.filter((id, at) => tried[at]?.state === 'bad' && index.find(id)!.state !== 'bad');
+      open = next;
     }
-    return ids.filter((id) => !index.has(id));
+    return await index.lacking(blocks);
   }
 
   async #read({ name, blocks }: Bundle): Promise<void> {

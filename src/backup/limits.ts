@@ -8,6 +8,12 @@ export const BUNDLES_IN_FLIGHT_MAX = 4;
 export const BLOCKS_IN_FLIGHT_MAX = 16;
 /** To read so many bytes between two small blocks costs less than a second request. */
 export const GAP_BYTES_MAX = 64 * KIB;
+/** Manifests or indexes that are read at a time. An index has up to 4 MiB. */
+export const NAMED_IN_FLIGHT_MAX = 8;
+/** A nightly run probes about so many bundles, apart from those that the listing lacks. */
+export const PROBES_MAX = 2_048;
+/** A report names so many damaged bundles or files, and counts the others. */
+export const DAMAGE_LISTED_MAX = 10_000;
 /** A killed backup sends again what it has stored in this time. */
 export const INDEX_INTERVAL_MS = 30_000;
 /** With it, an index is smaller than the largest block. */

@@ -84,12 +84,15 @@ export class Lock {
   }
 
   /** Deletes objects for as long as the lock holds. Throws BackupError, ObjectStoreError. */
-  async delete(names: readonly string[]): Promise<void> {
+  async delete(names: Iterable<string> | AsyncIterable<string>): Promise<void> {
     assert(this.#work === 'prune', 'only the holder of the exclusive lock deletes');
-    for (let at = 0; at < names.length; at += DELETES_PER_CHECK) {
+    const batch: string[] = [];
+    const flush = async (): Promise<void> => {
       await this.confirm();
-      await this.#c.store.delete(names.slice(at, at + DELETES_PER_CHECK));
-    }
+      await this.#c.store.delete(batch.splice(0));
+    };
+    for await (const name of names) if (batch.push(name) === DELETES_PER_CHECK) await flush();
+    if (batch.length > 0) await flush();
   }
 
   async #readFence(): Promise<string> {

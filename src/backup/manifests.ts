@@ -4,11 +4,12 @@ import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { INDEXES } from './block-index.ts';
-import { readNamed } from './named-objects.ts';
+import { readNamed, readOneNamed } from './named-objects.ts';
 
 export const MANIFESTS = 'backups';
 const NAME_DIGITS = 12;
 
+/** As it is read, it has no `indexes`. They grow with the place, so only `indexesOf` gives them. */
 export interface Backup extends BackupManifest {
   /** The hash of the manifest. */
   readonly id: string;
@@ -64,16 +65,21 @@ export const objectNames = (backups: readonly Backup[], indexes: Iterable<string
 
 /** Throws ObjectStoreError. */
 export async function readManifests(store: ObjectStore): Promise<Manifests> {
-  const { found, vanished } = await readNamed(store, MANIFESTS, (bytes) => BackupManifest.decode(bytes));
-  const all = [...found];
-  return {
-    vanished,
-    backups: all
-      .flatMap(([id, manifest]) => (manifest === undefined ? [] : { ...manifest, id }))
-      .sort((a, b) => orderOf(a) - orderOf(b) || (a.id < b.id ? -1 : 1)),
-    unreadable: all.flatMap(([id, manifest]) => (manifest === undefined ? id : [])),
-  };
+  const [backups, unreadable, vanished]: [Backup[], string[], string[]] = [[], [], []];
+  for await (const { id, object, isAbsent } of readNamed(store, MANIFESTS, decodeManifest)) {
+    if (object === undefined) (isAbsent ? vanished : unreadable).push(id);
+    // A view would keep the memory of the whole manifest.
+    else backups.push({ ...object, page: Uint8Array.from(object.page), indexes: [], id });
+  }
+  backups.sort((a, b) => orderOf(a) - orderOf(b) || (a.id < b.id ? -1 : 1));
+  return { backups, unreadable, vanished };
 }
+
+const decodeManifest = (bytes: Uint8Array): BackupManifest => BackupManifest.decode(bytes);
+
+/** `indexes` of its manifest. None if that cannot be read. Throws ObjectStoreError. */
+export const indexesOf = async (store: ObjectStore, { id }: Backup): Promise<readonly string[]> =>
+  (await readOneNamed(store, `${MANIFESTS}/${id}`, decodeManifest)).object?.indexes ?? [];
 
 /**
  * By the beginning of its id. Without one: the newest, if it is clear which that is. Throws

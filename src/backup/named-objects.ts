@@ -6,7 +6,7 @@ import { hashBlock } from '../content/block-hash.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { Catalog, HASHED_NAME } from './catalog.ts';
-import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
+import { NAMED_IN_FLIGHT_MAX } from './limits.ts';
 import { readObject } from './read-object.ts';
 
 /** Objects whose name is the hash of their content. All functions throw ObjectStoreError. */
@@ -28,31 +28,49 @@ export async function putNamed(store: ObjectStore, folder: string, bytes: Uint8A
 }
 
 export interface Named<T> {
-  /** By their hashes. Undefined for a damaged one. */
-  readonly found: Map<string, T | undefined>;
-  /** The hashes of objects that the store has listed, and then called absent. */
-  readonly vanished: string[];
+  /** Its hash. */
+  readonly id: string;
+  /** Undefined if it is damaged or absent. */
+  readonly object: T | undefined;
+  readonly isAbsent: boolean;
 }
 
-/** All objects of a folder that the listing or the catalog has. */
-export async function readNamed<T>(
+export async function readOneNamed<T>(
+  store: ObjectStore,
+  name: string,
+  decode: (bytes: Uint8Array) => T,
+): Promise<Named<T>> {
+  return namedOf(name, await readObject(store, name), decode);
+}
+
+function namedOf<T>(name: string, form: Uint8Array | undefined, decode: (bytes: Uint8Array) => T): Named<T> {
+  const id = HASHED_NAME.exec(name)![1] as BlockId;
+  const block = form && blockOfForm(id, form);
+  return { id, object: block && decoded(decode, block.data), isAbsent: form === undefined };
+}
+
+/**
+ * All objects of a folder that the listing or the catalog has, in the order of their names. An
+ * absent one comes only if the store has listed it.
+ */
+export async function* readNamed<T>(
   store: ObjectStore,
   folder: string,
   decode: (bytes: Uint8Array) => T,
-): Promise<Named<T>> {
+): AsyncGenerator<Named<T>, void> {
   const listed = new Set<string>();
   for await (const name of store.list(`${folder}/`)) listed.add(name);
-  const names = [...new Set([...listed, ...(await new Catalog(store).read())])];
-  const named: Named<T> = { found: new Map(), vanished: [] };
-  await forEachLimited(names, BLOCKS_IN_FLIGHT_MAX, async (name) => {
-    const id = HASHED_NAME.exec(name)?.[1] as BlockId | undefined;
-    if (id === undefined || !name.startsWith(`${folder}/`)) return;
-    const form = await readObject(store, name);
-    const block = form && blockOfForm(id, form);
-    if (form !== undefined) named.found.set(id, block && decoded(decode, block.data));
-    else if (listed.has(name)) named.vanished.push(id);
-  });
-  return named;
+  const names = [...new Set([...listed, ...(await new Catalog(store).read())])]
+    .filter((name) => HASHED_NAME.test(name) && name.startsWith(`${folder}/`))
+    .sort();
+  for (let at = 0; at < names.length; at += NAMED_IN_FLIGHT_MAX) {
+    const part = names.slice(at, at + NAMED_IN_FLIGHT_MAX);
+    const forms = new Map<string, Uint8Array | undefined>();
+    await forEachLimited(part, part.length, async (name) => forms.set(name, await readObject(store, name)));
+    for (const name of part) {
+      if (forms.get(name) !== undefined || listed.has(name)) yield namedOf(name, forms.get(name), decode);
+    }
+  }
 }
 
 /** Undefined if the bytes are no such message. */

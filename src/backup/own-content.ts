@@ -1,15 +1,15 @@
 import { concatBytes, EMPTY_BYTES, fromHex } from '../base/bytes.ts';
-import type { BlockId } from '../base/ids.ts';
 import { PACKED_FILE_BYTES_MAX } from '../base/limits.ts';
 import { runsOf } from '../base/runs.ts';
 import type { SourceEntry } from '../client/tree/source-tree.ts';
-import { blockOf, fetchExtents, nameOf } from '../content/extents.ts';
+import { fetchExtents, nameOf } from '../content/extents.ts';
 import { extentsByBlock, rangeInBlock, UsedRanges, usesWholeBlock } from '../content/used-ranges.ts';
 import { storedRange } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import { BlockLost, type BlockName, type BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { BlockSender } from './block-sender.ts';
+import type { BlockSet } from './block-set.ts';
 import { BLOCKS_IN_FLIGHT_MAX, GAP_BYTES_MAX } from './limits.ts';
 import type { Repository } from './repository.ts';
 
@@ -57,12 +57,13 @@ export class OwnContent {
   readonly #ahead = new WeakMap<Chunk, Copying[]>();
   readonly #runs = new WeakMap<Extent, Run>();
   /** The search for a lost pack takes long, so it is not repeated for each file. */
-  readonly #lost = new Set<BlockId>();
+  readonly #lost: BlockSet;
 
   readonly #isCopied = ({ sealed }: Extent): boolean => this.#c.trims || sealed !== undefined;
 
   constructor(components: OwnContentComponents) {
     this.#c = components;
+    this.#lost = components.repository.index.newSet();
   }
 
   /** These entries will be saved in this order. Their small files are read ahead. */
@@ -148,7 +149,7 @@ export class OwnContent {
   }
 
   async #read(extents: readonly Extent[]): Promise<Uint8Array[] | undefined> {
-    if (this.#lost.size > 0 && extents.some((extent) => this.#lost.has(blockOf(extent)!))) return undefined;
+    if (this.#lost.size > 0 && extents.some(({ blockId }) => this.#lost.has(blockId))) return undefined;
     const { blocks, signal } = this.#c;
     try {
       for (const extent of extents) {

@@ -1,8 +1,10 @@
-import type { BlockId } from '../base/ids.ts';
+import type { Random } from '../base/random.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
-import { listBundles } from './block-index.ts';
+import type { BlockSet } from './block-set.ts';
+import { listBundles } from './bundle-names.ts';
 import { DamageCheck } from './damage.ts';
+import { doubtfulBlocks } from './doubtful.ts';
 import { type Backup, MANIFESTS, readManifests, shortName } from './manifests.ts';
 import { reachOf } from './reach.ts';
 import { missingBackups } from './receipts.ts';
@@ -29,7 +31,7 @@ export async function allBackups(store: ObjectStore, force: boolean): Promise<re
       'try again later; to give it up, add --force',
     );
   }
-  if (backups.length === 0 && (await listBundles(store)).length > 0) {
+  if (backups.length === 0 && (await hasBundles(store))) {
     throw new BackupError(
       'the store shows data and no backup, so nothing was deleted',
       'if no backup was ever finished, add --force',
@@ -43,6 +45,11 @@ export async function allBackups(store: ObjectStore, force: boolean): Promise<re
   );
 }
 
+async function hasBundles(store: ObjectStore): Promise<boolean> {
+  for await (const _ of listBundles(store)) return true;
+  return false;
+}
+
 export interface Plan {
   readonly kept: readonly Backup[];
   /** With the successor of each. */
@@ -53,15 +60,15 @@ export interface Plan {
 /**
  * Returns the blocks that must stay. Unless the plan is forced, it proves three things:
  *
- * - Each bundle that a kept backup needs is there.
+ * - Each bundle that a kept backup needs is there, as far as `doubtfulBlocks` asks.
  * - If a removed backup is whole, so is its successor. All blocks in which they differ were read.
  * - If a block has several copies, the one that stays was read.
  */
 export async function provenBlocks(
   repository: Repository,
   { kept, removed, force }: Plan,
-  signal: AbortSignal | undefined,
-): Promise<ReadonlySet<BlockId>> {
+  { random, signal }: { readonly random: Random; readonly signal?: AbortSignal | undefined },
+): Promise<BlockSet> {
   const { index } = repository;
   const { blocks, lostPages } = await reachOf(
     repository,
@@ -73,14 +80,17 @@ export async function provenBlocks(
       'a backup that would stay is damaged, so nothing was deleted',
       `run: ringfs backup verify; ${hint}`,
     );
-  if (lostPages.size > 0 || [...blocks].some((id) => index.find(id) === undefined)) {
+  if (lostPages.size > 0 || (await index.withCopies(blocks, (count) => count === 0)).size > 0) {
     throw refusal('then repair it, or make a new backup and keep only whole ones');
   }
   const check = new DamageCheck(repository, { signal });
-  const doubled = [...blocks].filter((id) => index.locationsOf(id).length > 1);
-  const replacing = force ? [] : await replacingBlocks(repository, removed, signal);
-  const damaged = await check.read(new Set([...doubled, ...replacing]));
-  if (force || damaged.length + (await check.probe(blocks)).length === 0) return blocks;
+  const read = await index.withCopies(blocks, (count) => count > 1);
+  if (!force) await read.addAll(await replacingBlocks(repository, removed, signal));
+  const damaged = await check.read(read);
+  if (force) return blocks;
+  const probed = await (await doubtfulBlocks(repository, random)).filter((each) => blocks.numbers.has(each));
+  const missing = await check.probe(await probed.addAll(await index.lacking(blocks)));
+  if (damaged.size + missing.size === 0) return blocks;
   throw refusal('a new backup may heal it; to prune anyway, add --force');
 }
 
@@ -89,16 +99,16 @@ async function replacingBlocks(
   repository: Repository,
   removed: Plan['removed'],
   signal: AbortSignal | undefined,
-): Promise<Set<BlockId>> {
-  const blocksOf = async ({ page }: Backup): Promise<ReadonlySet<BlockId>> =>
+): Promise<BlockSet> {
+  const blocksOf = async ({ page }: Backup): Promise<BlockSet> =>
     (await reachOf(repository, [page], signal)).blocks;
-  const replacing = new Set<BlockId>();
+  const replacing = repository.index.newSet();
   for (const successor of new Set(removed.values())) {
     const own = await blocksOf(successor);
     const replaced = [...removed.keys()].filter((backup) => removed.get(backup) === successor);
     for (const backup of replaced.length > COMPARED_BACKUPS_MAX ? [undefined] : replaced) {
       const shared = backup && (await blocksOf(backup));
-      for (const id of own) if (shared?.has(id) !== true) replacing.add(id);
+      await replacing.addAll(await own.filter((each) => shared?.numbers.has(each) !== true));
     }
   }
   return replacing;

@@ -4,11 +4,13 @@ import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { ObjectStoreError } from '../ports/object-store.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import { BackupError, DamageError } from './backup-error.ts';
-import { listBundles, listedBytes } from './block-index.ts';
+import type { Bundles } from './block-index.ts';
+import { listBundles } from './bundle-names.ts';
 import { BundleWriter } from './bundle-writer.ts';
 import { Catalog } from './catalog.ts';
 import { DamageCheck } from './damage.ts';
 import { LIVE_PART_MIN } from './limits.ts';
+import { Listings, listedBytes } from './listings.ts';
 import { Lock, type LockComponents } from './lock.ts';
 import { type Backup, hasForeignBytes, isSameSource, objectNames } from './manifests.ts';
 import type { Marker } from './marker.ts';
@@ -17,8 +19,11 @@ import { readObject } from './read-object.ts';
 import { receiptName } from './receipts.ts';
 import { idOf, Repository } from './repository.ts';
 import { type Keeping, Retention } from './retention.ts';
+import type { Scratch } from './scratch/scratch.ts';
+import { Sweep } from './sweep.ts';
 
 export interface PruneComponents extends LockComponents {
+  readonly scratch: Scratch;
   readonly marker: Marker;
   readonly key: ContentKey | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -55,40 +60,42 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   const removed = new Retention(keeping, nowMs).removedOf(backups);
   const spared = new Retention({ ...keeping, force: true }, nowMs).removedOf(backups).size - removed.size;
   const kept = backups.filter((backup) => !removed.has(backup));
-  const repository = await Repository.open(store, c.marker, c.key);
+  const repository = await Repository.open(c, c.marker, c.key);
   const { index } = repository;
-  const blocks = await provenBlocks(repository, { kept, removed, force }, c.signal).catch(
-    async (error: unknown) => {
-      if (lock !== undefined) await index.noteDamage();
-      throw error;
-    },
-  );
-  const needed = index.bundlesOf(blocks);
+  const blocks = await provenBlocks(repository, { kept, removed, force }, c).catch(async (error: unknown) => {
+    if (lock !== undefined) await index.noteDamage();
+    throw error;
+  });
   const livePartMin = endsForeignBytes([...removed.keys()], kept) ? 1 : LIVE_PART_MIN;
   const isSparse = (bundle: Bundle): boolean =>
     listedBytes(bundle) < livePartMin * bundle.size && bundle.blocks.every(({ id }) => index.has(idOf(id)));
   const pruned = { removed: [...removed.keys()], kept: kept.length, spared };
   if (lock === undefined) {
-    return {
-      ...pruned,
-      bytes: needed.reduce((sum, each) => sum + (isSparse(each) ? listedBytes(each) : each.size), 0),
-    };
+    let bytes = 0;
+    for await (const each of index.bundlesWith(blocks))
+      bytes += isSparse(each) ? listedBytes(each) : each.size;
+    return { ...pruned, bytes };
   }
 
-  const stored = await listBundles(store);
-  const bundles = await repacked(c, repository, needed.filter(isSparse)).then(
-    (packed) => [...needed.filter((bundle) => !isSparse(bundle)), ...packed],
-    async (error: unknown) => {
-      if (!(error instanceof ObjectStoreError)) throw error;
-      // The store may be full, so the sparse bundles stay until the next prune. The new index
-      // gets the room of those that no index lists.
-      await lock.delete((await listBundles(store)).filter((name) => !index.bundleNames.has(name)));
-      return needed;
-    },
-  );
+  const sweep = await Sweep.begin(store, index);
+  const sparse = filtered(index.bundlesWith(blocks), isSparse);
+  const packed = await repacked(c, repository, sparse).catch(async (error: unknown) => {
+    if (!(error instanceof ObjectStoreError)) throw error;
+    // The store may be full, so the sparse bundles stay until the next prune. The new index
+    // gets the room of those that no index lists.
+    await lock.delete(
+      filtered(listBundles(store), (name) => index.listings.numberOfBundle(name) === undefined),
+    );
+    return undefined;
+  });
+  async function* staying(): AsyncGenerator<Bundle, void> {
+    for await (const bundle of index.bundlesWith(blocks)) {
+      if (packed === undefined || !isSparse(bundle)) yield sweep.keep(bundle);
+    }
+    for await (const bundle of packed?.bundles(() => true) ?? []) yield sweep.keep(bundle);
+  }
   await lock.confirm();
-  const indexes = new Set([...(await index.write(bundles)), ...index.notesOfDamage]);
-  const stays = new Set(bundles.map(({ name }) => name));
+  const indexes = new Set([...(await index.write(staying())), ...index.notesOfDamage]);
   await lock.delete(pruned.removed.map(({ id }) => receiptName(id)));
   await lock.delete(objectNames(pruned.removed));
   await lock.delete(
@@ -97,9 +104,16 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
       [...index.names, ...index.unreadable].filter((name) => !indexes.has(name)),
     ),
   );
-  await lock.delete(stored.filter((name) => !stays.has(name)));
+  await lock.delete(sweep.garbage());
   await catalog.update(objectNames(kept, indexes), catalogued);
-  return { ...pruned, bytes: bundles.reduce((sum, { size }) => sum + size, 0) };
+  return { ...pruned, bytes: sweep.keptBytes };
+}
+
+async function* filtered<T>(
+  items: AsyncIterable<T> | Iterable<T>,
+  keeps: (item: T) => boolean,
+): AsyncGenerator<T, void> {
+  for await (const item of items) if (keeps(item)) yield item;
 }
 
 /** Whether a directory loses its last backup with foreign bytes. Then no unused block may stay. */
@@ -110,13 +124,17 @@ function endsForeignBytes(removed: readonly Backup[], kept: readonly Backup[]): 
 
 /** New bundles with the listed blocks of these. Each was read back. */
 async function repacked(
-  { store, random, signal }: PruneComponents,
+  { store, scratch, random, signal }: PruneComponents,
   repository: Repository,
-  sparse: readonly Bundle[],
-): Promise<Bundle[]> {
-  const bundles: Bundle[] = [];
-  const writer = new BundleWriter({ store, random, onStored: async (bundle) => void bundles.push(bundle) });
-  for (const bundle of sparse) {
+  sparse: Bundles,
+): Promise<Listings> {
+  const bundles = new Listings(scratch);
+  const writer = new BundleWriter({
+    store,
+    random,
+    onStored: async (bundle) => bundles.put(bundle, 'append'),
+  });
+  for await (const bundle of sparse) {
     signal?.throwIfAborted();
     const bytes = await readObject(store, bundle.name);
     for (const { id, offset, size } of bundle.blocks) {
@@ -126,7 +144,8 @@ async function repacked(
     }
   }
   await writer.finish();
-  for (const bundle of bundles) {
+  await bundles.settle();
+  for await (const bundle of bundles.bundles(() => true)) {
     signal?.throwIfAborted();
     if (await new DamageCheck(repository).isWhole(bundle)) continue;
     throw new BackupError(`the store does not give back ${bundle.name}, so nothing was deleted`);

@@ -28,7 +28,7 @@ export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
   const { store, signal } = c;
   const run = async (lock?: Lock): Promise<Repaired> => {
     const { backups, unreadable } = await readManifests(store);
-    const repository = await Repository.open(store, c.marker, c.key);
+    const repository = await Repository.open(c, c.marker, c.key);
     const { index } = repository;
     const scanned = await index.scan(signal);
     const { blocks } = await reachOf(
@@ -37,21 +37,21 @@ export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
       signal,
     );
     const lost = await new DamageCheck(repository, { signal }).probe(blocks);
-    const found = [...blocks].filter((id) => scanned.has(id));
+    const found = await scanned.filter((each) => blocks.numbers.has(each));
     const removedIndexes = index.unreadable.map((name) => `${INDEXES}/${name}`);
     const forgottenBackups = await missingBackups(store, { backups });
     if (lock !== undefined) {
       await lock.confirm();
       await index.noteDamage();
-      if (found.length > 0) await index.write(index.bundlesOf(found));
+      if (found.size > 0) await index.write(index.bundlesWith(found));
       // A rebuilt index may have the name of the damaged one.
       await lock.delete(removedIndexes.filter((_, at) => !index.names.has(index.unreadable[at]!)));
       await lock.delete(forgottenBackups.map(receiptName));
     }
     return {
-      foundBlocks: found.length,
+      foundBlocks: found.size,
       removedIndexes,
-      lostBlocks: lost.length,
+      lostBlocks: lost.size,
       lostBackups: unreadable,
       forgottenBackups,
     };

@@ -17,6 +17,7 @@ import { BLOCKS_IN_FLIGHT_MAX, GAP_BYTES_MAX } from './limits.ts';
 import type { Marker } from './marker.ts';
 import { decoded } from './named-objects.ts';
 import { readObject } from './read-object.ts';
+import type { Scratch } from './scratch/scratch.ts';
 
 /** A page begins with its length, because encryption may fill it with zeros. */
 const LENGTH_BYTES = 4;
@@ -45,7 +46,7 @@ export class Repository {
 
   /** It sees the backups whose manifests were read before. Throws BackupError without the key. */
   static async open(
-    store: ObjectStore,
+    { store, scratch }: { readonly store: ObjectStore; readonly scratch: Scratch },
     { contentKey }: Marker,
     key: ContentKey | undefined,
   ): Promise<Repository> {
@@ -56,7 +57,7 @@ export class Repository {
       );
     }
     const cipher = contentKey === '' ? undefined : new ContentCipher(key!.secret);
-    return new Repository(store, await BlockIndex.load(store), cipher);
+    return new Repository(store, await BlockIndex.load(store, scratch), cipher);
   }
 
   /**

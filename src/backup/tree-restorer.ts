@@ -1,4 +1,3 @@
-import { toBinary } from '../base/bytes.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { fileType, isDirectory } from '../base/posix.ts';
 import { type Copy, inParts, TreeBuilder } from '../client/tree/builder.ts';
@@ -7,13 +6,15 @@ import type { NamedValue } from '../client/tree/inode-rows.ts';
 import type { NewInode, OpQueue } from '../client/tree/op-queue.ts';
 import { ownCopyOf } from '../client/tree/restore/own-copy.ts';
 import * as op from '../client/vfs/op.ts';
-import { BlockUses } from '../content/used-ranges.ts';
 import type { Identity } from '../core/access/person.ts';
 import type { BackupSums, BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockRestorer } from './block-restorer.ts';
+import { BlockUses } from './block-uses.ts';
 import { UNCOMMITTED_BYTES_MAX } from './limits.ts';
+import { LinkedFiles } from './linked-files.ts';
+import { NameCursor } from './name-cursor.ts';
 import { reachOf } from './reach.ts';
 import type { Entry, Repository } from './repository.ts';
 
@@ -53,23 +54,25 @@ export class TreeRestorer {
   readonly sums: BackupSums = { files: 0, directories: 0, bytes: 0 };
   readonly builder: TreeBuilder;
   readonly #c: TreeRestorerComponents;
-  /** The copies of files with several names, by their old numbers. */
-  readonly #linked = new Map<number, NewInode>();
-  #severalNames: ReadonlySet<number> = new Set();
+  readonly #linked: LinkedFiles;
 
   constructor(components: TreeRestorerComponents) {
     this.#c = components;
+    this.#linked = new LinkedFiles(components.repository.index.listings.scratch, components.queue);
     this.builder = new TreeBuilder(components.queue, components.person ? undefined : components.squash);
   }
 
   /** Finds the hard links, and the blocks to trim. Must come before `restore`. */
   async survey(top: Entry): Promise<void> {
     const { repository, blocks, trims, signal } = this.#c;
-    const uses = new BlockUses();
-    const onExtent = trims ? (extent: Extent): void => uses.add(extent) : undefined;
-    for (const extent of top.last?.extents ?? []) onExtent?.(extent);
-    this.#severalNames = (await reachOf(repository, top.pages, signal, onExtent)).linked;
-    blocks.usedRanges = uses.partlyUsed();
+    const uses = trims ? new BlockUses(repository.index.listings) : undefined;
+    const onExtent = (extent: Extent): void => uses?.add(extent);
+    top.last?.extents.forEach(onExtent);
+    await reachOf(repository, top.pages, signal, {
+      onExtent,
+      onLinked: ({ ino }) => this.#linked.expect(ino),
+    });
+    blocks.uses = uses;
   }
 
   /** `parent` must hand down neither a group nor an access list. `found` has the name already. */
@@ -84,7 +87,7 @@ export class TreeRestorer {
     } else {
       const made = await this.#file(entry, path, parent, found);
       if (made === undefined) return onDamage?.(path);
-      if (this.#severalNames.has(attr.ino)) this.#linked.set(attr.ino, made);
+      await this.#linked.noteCopy(attr.ino, made);
       this.#c.onFile?.(entry.name, path);
       this.sums.files++;
       this.sums.bytes += attr.size;
@@ -103,7 +106,7 @@ export class TreeRestorer {
     const { name, attr } = entry;
     if (found !== undefined && isFinished(found, attr)) return { ino: found.ino };
     if (found !== undefined) await queue.add(() => op.unlink(parent.ino, name));
-    const known = this.#linked.get(attr.ino);
+    const known = this.#linked.copyOf(attr.ino);
     if (known !== undefined) {
       await this.builder.link(known, parent, name);
       return known;
@@ -117,18 +120,17 @@ export class TreeRestorer {
   async #fill(entry: Entry, path: Uint8Array, copy: Copy, hasExisted: boolean): Promise<void> {
     const { repository, present, signal, onDamage } = this.#c;
     const made = copy.inode;
-    const found = new Map<string, Attr | undefined>();
-    if (hasExisted) {
-      for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal)) {
-        found.set(toBinary(name), attr);
-      }
-    }
+    // Entries that this run adds meanwhile have earlier names, so the cursor passes over them.
+    const found = hasExisted
+      ? new NameCursor(entriesOf({ tree: present, ino: made.ino }, signal))
+      : undefined;
     const xattrs: BackupXattr[] = [];
     // A file without one of its pages would have wrong bytes.
     const onLostPage = isDirectory(entry.attr) ? onDamage?.bind(undefined, path) : undefined;
     for await (const page of repository.pagesOf(entry, onLostPage)) {
       for (const child of page.entries as Entry[]) {
-        await this.restore(child, pathBelow(path, child.name), made, found.get(toBinary(child.name)));
+        const existing = found && (await found.find(child.name));
+        await this.restore(child, pathBelow(path, child.name), made, existing?.attr);
       }
       for (const extents of inParts(page.extents, EXTENTS_PER_OP)) await this.#write(extents, path, copy);
       xattrs.push(...page.xattrs);

@@ -2,6 +2,7 @@ import { isDirectory } from '../base/posix.ts';
 import { DamageError } from './backup-error.ts';
 import { entriesBelow } from './browse.ts';
 import { type CheckOptions, DamageCheck } from './damage.ts';
+import { DAMAGE_LISTED_MAX } from './limits.ts';
 import { type Backup, objectNames } from './manifests.ts';
 import { addPath, noPaths, type PathList } from './path-list.ts';
 import { reachOf } from './reach.ts';
@@ -21,6 +22,8 @@ export interface Verified {
   readonly bytes: number;
   readonly damagedBlocks: number;
   readonly damagedObjects: readonly string[];
+  /** The number of further damaged bundles. */
+  readonly unlistedObjects: number;
   /** Only the backups that lack something. A directory stands for all below it. */
   readonly affected: readonly (PathList & { readonly backup: Backup })[];
   /** An index is damaged, or lacks a block. */
@@ -41,17 +44,15 @@ export async function verify(
     backups.map(({ page }) => page),
     options.signal,
   );
-  const total = index.bundlesOf(blocks).reduce((sum, { size }) => sum + size, 0);
+  let total = 0;
+  for await (const { size } of index.bundlesWith(blocks)) total += size;
   let bytes = 0;
   const onBundle: CheckOptions['onBundle'] = ({ size }) => {
     bytes += size;
     options.onProgress(Math.min(bytes, total), total);
   };
   const check = new DamageCheck(repository, { signal: options.signal, onBundle });
-  const damaged = new Set([
-    ...lostPages,
-    ...(await (options.fast ? check.probe(blocks) : check.read(blocks))),
-  ]);
+  const damaged = await lostPages.addAll(await (options.fast ? check.probe(blocks) : check.read(blocks)));
   if (options.withUnused === true && !options.fast) {
     await new DamageCheck(repository, { signal: options.signal }).readBundles(index.unusedBy(blocks));
   }
@@ -59,16 +60,21 @@ export async function verify(
   for (const backup of damaged.size === 0 ? [] : backups) {
     affected.push({ backup, ...(await affectedOf(repository, backup)) });
   }
+  const damagedObjects = objectNames([], index.unreadable);
+  let unlistedObjects = 0;
+  for await (const { name } of index.bundlesWith(damaged)) {
+    if (damagedObjects.length < DAMAGE_LISTED_MAX) damagedObjects.push(name);
+    else unlistedObjects++;
+  }
+  const unindexed = await index.withCopies(damaged, (count) => count === 0);
   return {
     blocks: blocks.size,
     bytes,
     damagedBlocks: damaged.size,
-    damagedObjects: [
-      ...objectNames([], index.unreadable),
-      ...index.bundlesOf(damaged).map(({ name }) => name),
-    ],
+    damagedObjects,
+    unlistedObjects,
     affected: affected.filter(({ count }) => count > 0),
-    needsRepair: index.unreadable.length > 0 || [...damaged].some((id) => index.find(id) === undefined),
+    needsRepair: index.unreadable.length > 0 || unindexed.size > 0,
     isNoted: await index.noteDamage(),
   };
 }

@@ -162,6 +162,20 @@ export function forEachLimited<T>(
   return tasks.finish();
 }
 
+/** `forEachLimited` for items that need not fit into memory. It takes one when a task can begin. */
+export async function forEachOf<T>(
+  items: AsyncIterable<T> | Iterable<T>,
+  limit: number,
+  task: (item: T) => Promise<unknown>,
+): Promise<void> {
+  const tasks = new TaskGroup(limit);
+  try {
+    for await (const item of items) await tasks.start(() => task(item));
+  } finally {
+    await tasks.finish();
+  }
+}
+
 /** A semaphore has as many waiters as it allows. The call has taken nothing. */
 export class QueueFullError extends Error {
   override readonly name = 'QueueFullError';

@@ -58,30 +58,6 @@ export class UsedRanges {
   }
 }
 
-/** Collects the extents of many files, and finds the blocks that they use only in part. */
-export class BlockUses {
-  /** Null: one extent uses the whole block. */
-  readonly #uses = new Map<BlockId, { readonly blockLength: number; readonly all: Use[] } | null>();
-
-  add(extent: Extent): void {
-    const { blockOffset, length, blockLength } = extent;
-    const id = blockOf(extent);
-    if (id === undefined) return;
-    if (length === blockLength) this.#uses.set(id, null);
-    else if (!this.#uses.has(id)) this.#uses.set(id, { blockLength, all: [] });
-    this.#uses.get(id)?.all.push({ blockOffset, length });
-  }
-
-  partlyUsed(): Map<BlockId, UsedRanges> {
-    const partly = new Map<BlockId, UsedRanges>();
-    for (const [id, uses] of this.#uses) {
-      const used = uses && new UsedRanges(uses.all);
-      if (used !== null && used.length < uses!.blockLength) partly.set(id, used);
-    }
-    return partly;
-  }
-}
-
 /** Whether these extents of one block use each of its bytes. */
 export const usesWholeBlock = (extents: readonly Extent[]): boolean =>
   new UsedRanges(extents).length === extents[0]!.blockLength;

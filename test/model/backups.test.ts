@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { BlockIndex } from '../../src/backup/block-index.ts';
+import { Sweep } from '../../src/backup/sweep.ts';
 import { FsError } from '../../src/base/errno.ts';
 import type { BlockId } from '../../src/base/ids.ts';
 import { isSymlink } from '../../src/base/posix.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
+import type { Bundle } from '../../src/gen/ringfs/v1/backup.ts';
 import { orLong } from '../support/long.ts';
 import { BackupSite } from '../support/meta/backup-site.ts';
 import { type Described, HistorySite } from '../support/meta/history-site.ts';
@@ -116,17 +118,8 @@ const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
       return onceListed.has(id);
     });
   },
-  'a prune forgets a bundle': (t) => {
-    const { write } = BlockIndex.prototype;
-    t.mock.method(
-      BlockIndex.prototype,
-      'write',
-      function (this: BlockIndex, ...[bundles, more]: Parameters<typeof write>) {
-        const isPrune = bundles.some(({ name }) => this.bundleNames.has(name));
-        return write.call(this, isPrune ? bundles.slice(1) : bundles, more);
-      },
-    );
-  },
+  'a prune forgets a bundle': (t) =>
+    t.mock.method(Sweep.prototype, 'keep', (bundle: Bundle) => ({ ...bundle, blocks: [] })),
 };
 
 describe('backups of a tree that changes at random', () => {

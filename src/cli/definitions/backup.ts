@@ -44,7 +44,9 @@ const add = (backup: Command, name: string) =>
       'wait so long for a bucket that is busy or has stopped answering',
       duration(0, DAY),
       RETRY_SECONDS_DEFAULT,
-    );
+    )
+    .option('--scratch <dir>', 'for the index of a large place (default: TMPDIR, or else /var/tmp)')
+    .hook('preAction', async () => (await import('../commands/backup/session.ts')).adoptBackupMemory());
 
 export function addBackup(root: Command) {
   const backup = root

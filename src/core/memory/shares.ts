@@ -1,8 +1,8 @@
 /** How a process divides its memory. docs/operate/sizing.md has the same table for operators. */
 import { MIB } from '../../base/limits.ts';
 
-/** `client` is any client of the tree, and `mount` is what a mount needs beyond that. */
-export type MemoryRole = 'client' | 'mount' | 'gateway' | 'meta' | 'block';
+/** `client` is any client of the tree. `mount` and `backup` are what those need beyond that. */
+export type MemoryRole = 'client' | 'mount' | 'gateway' | 'meta' | 'block' | 'backup';
 
 interface Row {
   /** The share is used if the process has one of these roles. */
@@ -40,6 +40,8 @@ export const MEMORY_TABLE = {
   keptBytes: row(['mount'], 4, 64),
   /** Writes of programs that wait in a mount. Further ones wait in the kernel. */
   inboxBytes: row(['mount'], 8, 160),
+  /** The part of the index of a place that is not in its scratch file. */
+  scratchBytes: row(['backup'], 16, 64),
   /** Requests that a server has read and not answered. */
   requestBytes: row(['meta', 'block'], 16, 128),
   /** Blocks that a node is storing: once for clients, and once for other nodes. */
@@ -69,6 +71,8 @@ const ROLE_BYTES: Record<MemoryRole, number> = {
   gateway: 16 * MIB,
   meta: 16 * MIB,
   block: 8 * MIB,
+  /** The bundles that are under way. */
+  backup: 128 * MIB,
 };
 /** A block thread has a heap and connections of its own. Only clients have such threads. */
 const THREAD_BYTES = 64 * MIB;

@@ -78,7 +78,8 @@ export function planMemory(request: MemoryRequest, machine = thisMachine()): Mem
 
 let adopted: MemoryBudget | undefined;
 
-function adopt(request: MemoryRequest): MemoryBudget {
+/** `adoptMemoryBudget` for a command, which has no log. */
+export function adoptQuietly(request: MemoryRequest): MemoryBudget {
   adopted = planMemory(request);
   BLOCK_BUFFERS.idleBytesMax = adopted.shares.poolBytes;
   return adopted;
@@ -86,12 +87,12 @@ function adopt(request: MemoryRequest): MemoryBudget {
 
 /** The budget of this process. A process that has adopted none is a client. */
 export function memoryBudget(): MemoryBudget {
-  return adopted ?? adopt({ roles: ['client'] });
+  return adopted ?? adoptQuietly({ roles: ['client'] });
 }
 
 /** Call it before the process makes its clients, stores and listeners. */
 export function adoptMemoryBudget(request: MemoryRequest, logger: Logger): MemoryBudget {
-  const budget = adopt(request);
+  const budget = adoptQuietly(request);
   const { bytes, origin, plannedBytes, problem, shares } = budget;
   logger.info(
     { budget: mib(bytes), from: origin, planned: mib(plannedBytes), threads: shares.threads },

@@ -1,6 +1,5 @@
 import type { Backup } from '../../../src/backup/manifests.ts';
 import { reachOf } from '../../../src/backup/reach.ts';
-import { Repository } from '../../../src/backup/repository.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import type { Described } from '../../support/meta/history-site.ts';
 import { Violation } from '../harness/world.ts';
@@ -25,8 +24,7 @@ export class Ledger {
 
   /** The backups of which each block can be read. `scans`: also by a search of the bundles. */
   async whole(scans: boolean): Promise<Made[]> {
-    const { store } = this.#backups;
-    const repository = await Repository.open(store, { identity: '', contentKey: '' }, undefined);
+    const repository = await this.#backups.open();
     if (scans) repository.scanAtDamage(undefined);
     const whole: Made[] = [];
     for (const { id, page } of await this.#backups.backups()) {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import type { BlockSet } from '../../../src/backup/block-set.ts';
 import { Catalog } from '../../../src/backup/catalog.ts';
 import { DamageCheck } from '../../../src/backup/damage.ts';
 import { Lock } from '../../../src/backup/lock.ts';
@@ -12,6 +13,8 @@ import { BACKUP } from './simulation.ts';
 
 const SEEDS = orLong(4, 100);
 const run = (seed: number) => BACKUP.run(seed, BACKUP.defaults, {});
+
+const findsNothing = (blocks: BlockSet): Promise<BlockSet> => blocks.filter(() => false);
 
 /** Plants each mistake, by the check that has to find it. */
 const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
@@ -28,12 +31,12 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
   [
     'a backup builds on a missing bundle',
     'broken',
-    (t) => t.mock.method(DamageCheck.prototype, 'probe', async () => []),
+    (t) => t.mock.method(DamageCheck.prototype, 'probe', findsNothing),
   ],
   [
     'a prune does not read the successor',
     'pushed-out',
-    (t) => t.mock.method(DamageCheck.prototype, 'read', async () => []),
+    (t) => t.mock.method(DamageCheck.prototype, 'read', findsNothing),
   ],
   [
     'an empty cluster replaces backups',

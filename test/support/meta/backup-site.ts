@@ -21,6 +21,7 @@ import { type ObjectStore, ObjectStoreError } from '../../../src/ports/object-st
 import type { ContentKey } from '../../../src/ports/transport-keys.ts';
 import * as op from '../namespace/namespace-ops.ts';
 import { MemoryObjectStore } from '../objects/memory-object-store.ts';
+import { memoryScratch } from '../objects/memory-scratch.ts';
 import type { HistorySite } from './history-site.ts';
 
 /** A repository in memory, for the directory /src of a cluster in virtual time. */
@@ -91,6 +92,7 @@ export class BackupSite {
     };
     return {
       store,
+      scratch: memoryScratch(),
       timers: cluster.timers,
       random: this.random,
       self: { holder: 'a test', process: `${this.#runs++}`, hasEnded: () => true },
@@ -137,7 +139,7 @@ export class BackupSite {
   }
 
   async verify(fast = false) {
-    return await verify(await this.#open(), await this.backups(), {
+    return await verify(await this.open(), await this.backups(), {
       fast,
       withUnused: true,
       onProgress: () => undefined,
@@ -149,7 +151,7 @@ export class BackupSite {
    * With `damaged`, it goes on past damage, and adds the paths.
    */
   async restore(backup: Backup, to: string, commitsLeft = Number.POSITIVE_INFINITY, damaged?: Set<string>) {
-    const repository = await this.#open();
+    const repository = await this.open();
     if (damaged !== undefined) repository.scanAtDamage(undefined);
     const { admin } = this.site;
     const put = new Set<string>(['']);
@@ -184,7 +186,7 @@ export class BackupSite {
     return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 
-  #open(): Promise<Repository> {
-    return Repository.open(this.store, this.#marker, this.#key);
+  open(): Promise<Repository> {
+    return Repository.open({ store: this.store, scratch: memoryScratch() }, this.#marker, this.#key);
   }
 }

@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
-import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { BUNDLE_BYTES, INDEX_INTERVAL_MS, LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
 import { Lock } from '../../../src/backup/lock.ts';
 import { chosen, MANIFESTS, readManifests } from '../../../src/backup/manifests.ts';
 import { putNamed } from '../../../src/backup/named-objects.ts';
 import { reachOf } from '../../../src/backup/reach.ts';
-import { Repository } from '../../../src/backup/repository.ts';
 import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
 import { BackupManifest } from '../../../src/gen/ringfs/v1/backup.ts';
@@ -22,11 +20,8 @@ async function prunedToTwoIndexes(backups: BackupSite): Promise<string> {
   const { backup } = await backups.create();
   await backups.prune(1);
   // As a prune of many blocks leaves them.
-  const index = await BlockIndex.load(backups.store);
-  const { blocks } = await reachOf(
-    await Repository.open(backups.store, { identity: '', contentKey: '' }, undefined),
-    [backup.page],
-  );
+  const index = (await backups.open()).index;
+  const { blocks } = await reachOf(await backups.open(), [backup.page]);
   await backups.store.delete(named(backups, 'index/'));
   const [first] = await index.write(index.bundlesOf(backups.ring.keys()));
   const pages = [...blocks].filter((id) => !backups.ring.has(id));
@@ -237,7 +232,7 @@ describe('a backup', () => {
     await timers.sleep(INDEX_INTERVAL_MS);
     answered.resolve();
     await timers.sleep(1);
-    const index = await BlockIndex.load(backups.store);
+    const index = (await backups.open()).index;
     assert.deepEqual(index.bundlesOf(backups.ring.keys()), []);
   });
 

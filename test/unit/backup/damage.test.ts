@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
-import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { entryAt } from '../../../src/backup/browse.ts';
 import { repair } from '../../../src/backup/repair.ts';
-import { idOf, Repository } from '../../../src/backup/repository.ts';
+import { idOf } from '../../../src/backup/repository.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BlockLost } from '../../../src/ports/block-service.ts';
 import { UnreadableObjectError } from '../../../src/ports/object-store.ts';
@@ -11,9 +10,9 @@ import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 
-async function rot({ store }: BackupSite, id: BlockId, at = 20): Promise<void> {
-  const { bundle, offset } = (await BlockIndex.load(store)).find(id)!;
-  store.objects.get(bundle.name)![offset + at]! ^= 1;
+async function rot(backups: BackupSite, id: BlockId, at = 20): Promise<void> {
+  const { bundle, offset } = (await backups.open()).index.find(id)!;
+  backups.store.objects.get(bundle.name)![offset + at]! ^= 1;
 }
 
 const blockOfFile = ({ ring }: BackupSite): BlockId => [...ring.keys()][0]!;
@@ -90,7 +89,7 @@ describe('damage in a place of backups', () => {
 
   test('of a page costs only its directory, until the next backup', async (backups, site) => {
     const { backup } = await backups.create();
-    const repository = await Repository.open(backups.store, backups.components().marker, undefined);
+    const repository = await backups.open();
     await rot(backups, idOf((await entryAt(repository, backup, [op.bytes('a')]))!.pages[0]!));
     const damaged = new Set<string>();
     const { files } = await backups.restore(backup, '/copy', undefined, damaged);
@@ -120,7 +119,7 @@ describe('a backup of a damaged cluster', () => {
     const fetch = (id: BlockId) => Promise.reject(new BlockLost(id));
     const first = await backups.create({ fetch });
     const { backup } = await backups.create({ fetch });
-    const repository = await Repository.open(backups.store, backups.components().marker, undefined);
+    const repository = await backups.open();
     assert.deepEqual(
       [(await repository.rootOf(backup)).omitted?.paths, backup.sums!.files],
       [['/src/a/f'], 1],

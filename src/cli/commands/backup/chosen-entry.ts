@@ -55,13 +55,14 @@ async function backupFor(manifests: Manifests, { backup, path }: Choice): Promis
 
 /** Finds a path in a backup: by default its directory in the newest one. Throws BackupError. */
 export async function chosenEntry(
-  { store, key, signal }: Place,
+  place: Place,
   marker: Marker,
   manifests: Manifests,
   choice: Choice,
 ): Promise<ChosenEntry> {
+  const { key, signal } = place;
   const backup = await backupFor(manifests, choice);
-  const repository = (await Repository.open(store, marker, key)).scanAtDamage(signal, () =>
+  const repository = (await Repository.open(place, marker, key)).scanAtDamage(signal, () =>
     warn('a block is missing or damaged, so the bundles are searched for it; see: ringfs backup verify'),
   );
   const { path = backup.path } = choice;

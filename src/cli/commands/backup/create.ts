@@ -124,6 +124,7 @@ async function createAndPrune(
   try {
     if (flags.keep !== undefined) {
       const keeping = { newest: flags.keep, onlyPath: flags.path, onlyOrigin: backup, force: flags.force };
+      place.scratch.clear();
       pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
     }
   } finally {

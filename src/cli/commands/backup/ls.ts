@@ -36,6 +36,7 @@ export const runLs = (typed: string, typedPath: string | undefined, flags: Backu
     };
     let list: JsonList | undefined;
     for (const wanted of showsAll ? topsOf(manifests) : [typedPath]) {
+      place.scratch.clear();
       const chosen = await chosenEntry(place, marker, manifests, { backup, path: wanted });
       const top = { entry: chosen.entry, path: bytesOfNames(chosen.names) };
       const entries = isDirectory(top.entry.attr) ? entriesBelow(chosen.repository, top, options) : [top];

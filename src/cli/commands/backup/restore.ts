@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import { findAddresses } from '../../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../../admin/discovery/keys.ts';
 import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
+import { DAMAGE_LISTED_MAX } from '../../../backup/limits.ts';
 import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
@@ -42,6 +43,12 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
   const target = await atPath(to, namesOf(to));
   const total = entry.sums ?? { files: 1, bytes: entry.attr.size };
   const damaged = new Set<string>();
+  let unlisted = 0;
+  const onDamage = (path: Uint8Array): void => {
+    const text = treePathText(path);
+    if (damaged.size < DAMAGE_LISTED_MAX) damaged.add(text);
+    else if (!damaged.has(text)) unlisted++;
+  };
   const volumes = new RestoredVolumes();
   const components: RestoreComponents = {
     repository,
@@ -53,7 +60,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     trims: backup.trimmed !== true && (hasForeignBytes(backup) || entry.attr.ino !== backup.root),
     owner,
     signal,
-    onDamage: flags.stopAtDamage === true ? undefined : (path) => damaged.add(treePathText(path)),
+    onDamage: flags.stopAtDamage === true ? undefined : onDamage,
     onFile: volumes.onFile,
     onProgress: ({ bytes }) =>
       bar.show(bytes, total.bytes, () => `${numbered(total.files, 'file')}, ${formatBytes(total.bytes)}`),
@@ -68,6 +75,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
       to: textOfNames(target),
       ...sums,
       damaged: [...damaged],
+      ...(unlisted > 0 && { unlistedDamaged: unlisted }),
       dryRun,
       ...(quotas.length > 0 && { quotas }),
     },
@@ -83,7 +91,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
   }
   const lacks = [
     pathsText('the backup is damaged, so the copy lacks these files, or entries of these directories', {
-      count: damaged.size,
+      count: damaged.size + unlisted,
       paths: [...damaged],
     }),
     pathsText(OMITTED, omitted),

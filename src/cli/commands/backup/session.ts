@@ -1,14 +1,19 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { LockComponents } from '../../../backup/lock.ts';
 import { type Marker, readMarker } from '../../../backup/marker.ts';
+import { Scratch } from '../../../backup/scratch/scratch.ts';
 import { FolderStore } from '../../../io/objects/folder-store.ts';
 import { S3Store, type S3WriteOptions } from '../../../io/objects/s3-store.ts';
+import { adoptQuietly, memoryBudget } from '../../../io/os/memory-budget.ts';
+import { isWritableFolder, TemporaryPageFile } from '../../../io/os/page-file.ts';
 import { hasDied, processState } from '../../../io/os/process-state.ts';
 import { systemRandom } from '../../../io/os/system-random.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { processKeys } from '../../../io/tls/process-keys.ts';
+import { limitHeapGrowth } from '../../../io/unstable/heap-growth.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ContentKey } from '../../../ports/transport-keys.ts';
@@ -21,6 +26,7 @@ import { Stopped, untilSignal } from '../../../text/until-signal.ts';
 import type { PlaceFlags } from '../../definitions/backup.ts';
 
 export interface Place extends LockComponents {
+  readonly scratch: Scratch;
   readonly key: ContentKey | undefined;
   readonly signal: AbortSignal;
   readonly bar: ProgressBar;
@@ -58,6 +64,19 @@ function self(): Place['self'] {
   };
 }
 
+/** The file is made only when it is needed, which may be hours or years later. Throws CliError. */
+function checkedScratch(typed: string): string {
+  const folder = parseLocalPath(typed);
+  if (isWritableFolder(folder)) return folder;
+  throw usageError(printable(`--scratch: ${typed} is no directory in which this user may write`));
+}
+
+/** Must come before the process makes its client. */
+export function adoptBackupMemory(): void {
+  adoptQuietly({ roles: ['client', 'backup'] });
+  limitHeapGrowth('client');
+}
+
 /** Runs `work` with a directory or a bucket. A signal aborts it. Throws CliError. */
 export async function withPlace<T>(
   place: string,
@@ -67,12 +86,18 @@ export async function withPlace<T>(
   const { store, folder } = storeAt(place, flags);
   using bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   const reason = new Stopped();
+  const file = new TemporaryPageFile(flags.scratch === undefined ? undefined : checkedScratch(flags.scratch));
   try {
     const key = processKeys()?.contentKey;
     const parts = { store, folder, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
     return await untilSignal(reason, (signal) => {
       if (store instanceof S3Store) signal.addEventListener('abort', () => store.stopWaiting());
-      return work({ ...parts, signal }).catch((error: unknown) => {
+      const pause = async (): Promise<void> => {
+        await setImmediate();
+        signal.throwIfAborted();
+      };
+      const scratch = new Scratch({ file, pause }, memoryBudget().shares.scratchBytes);
+      return work({ ...parts, scratch, signal }).catch((error: unknown) => {
         throw signal.aborted ? reason : error;
       });
     });
@@ -81,6 +106,7 @@ export async function withPlace<T>(
     throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
   } finally {
     store.close();
+    file.clear();
   }
 }
 

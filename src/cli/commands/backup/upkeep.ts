@@ -6,7 +6,15 @@ import { Repository } from '../../../backup/repository.ts';
 import { type Verified, verify } from '../../../backup/verify.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
-import { formatBytes, numbered, printJson, printLines, report, table } from '../../../text/output.ts';
+import {
+  formatBytes,
+  numbered,
+  printJson,
+  printLines,
+  report,
+  table,
+  withRest,
+} from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { PlaceFlags, PruneFlags, RepairFlags, VerifyFlags } from '../../definitions/backup.ts';
 import { manifestsOf } from './chosen-entry.ts';
@@ -40,7 +48,8 @@ export const runList = (typed: string, flags: PlaceFlags): Promise<void> =>
   });
 
 export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
-  withPlace(typed, flags, async ({ store, key, signal, bar }) => {
+  withPlace(typed, flags, async (place) => {
+    const { store, key, signal, bar } = place;
     const marker = await markerOf(store);
     const manifests = await readManifests(store);
     const backups = flags.backup === undefined ? manifests.backups : [chosen(manifests, flags.backup)];
@@ -51,7 +60,7 @@ export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
     }
     const fast = flags.fast === true;
     const onProgress = (bytes: number, total: number): void => bar.show(bytes, total, formatBytes(total));
-    const found = await verify(await Repository.open(store, marker, key), backups, {
+    const found = await verify(await Repository.open(place, marker, key), backups, {
       fast,
       withUnused: flags.backup === undefined,
       signal,
@@ -61,18 +70,23 @@ export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
     const { blocks, bytes, damagedBlocks, isNoted, needsRepair } = found;
     const damagedObjects = [...missing.map((id) => `${MANIFESTS}/${id}`), ...found.damagedObjects];
     const affected = found.affected.map(({ backup, ...rest }) => ({ name: shortName(backup.id), ...rest }));
+    const unlisted = found.unlistedObjects > 0 && { unlistedObjects: found.unlistedObjects };
     const ok = damagedBlocks + damagedObjects.length + unreadable.length === 0;
     const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
-    report(flags, { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, affected }, [
-      ...damageLines({ ...found, damagedObjects }),
-      ...backups
-        .filter(({ omittedFiles }) => omittedFiles > 0)
-        .map(
-          (backup) =>
-            `the backup ${textOf(backup)} was made without ${numbered(backup.omittedFiles, 'file')}; see: ringfs backup ls`,
-        ),
-      `${sum}${ok ? ': no damage' : ''}`,
-    ]);
+    report(
+      flags,
+      { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, ...unlisted, affected },
+      [
+        ...damageLines({ ...found, damagedObjects }),
+        ...backups
+          .filter(({ omittedFiles }) => omittedFiles > 0)
+          .map(
+            (backup) =>
+              `the backup ${textOf(backup)} was made without ${numbered(backup.omittedFiles, 'file')}; see: ringfs backup ls`,
+          ),
+        `${sum}${ok ? ': no damage' : ''}`,
+      ],
+    );
     refuseDamaged(unreadable);
     if (ok) return;
     if (missing.length > 0) throw new CliError(missingText(missing));
@@ -87,8 +101,11 @@ export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
     );
   });
 
-const damageLines = ({ damagedObjects, affected }: Verified): string[] => [
-  ...damagedObjects.map((name) => `missing or damaged: ${name}`),
+const damageLines = ({ damagedObjects, unlistedObjects, affected }: Verified): string[] => [
+  ...withRest(
+    damagedObjects.map((name) => `missing or damaged: ${name}`),
+    damagedObjects.length + unlistedObjects,
+  ),
   ...affected.flatMap((each) => pathLines(`the backup ${textOf(each.backup)} lacks parts of`, each)),
 ];
 

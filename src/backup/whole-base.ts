@@ -1,0 +1,55 @@
+import type { Random } from '../base/random.ts';
+import { DamageCheck } from './damage.ts';
+import { doubtfulBlocks } from './doubtful.ts';
+import { type Backup, indexesOf } from './manifests.ts';
+import { reachOf } from './reach.ts';
+import type { Repository } from './repository.ts';
+
+/** A backup with more pages is walked only at a sign of damage. */
+export const WALKED_PAGES_MAX = 1_024;
+/** On average; see PageWriter. */
+const ENTRIES_PER_PAGE = 256;
+
+const pagesOf = ({ sums }: Backup): number =>
+  (sums?.directories ?? 0) + (sums?.files ?? 0) / ENTRIES_PER_PAGE;
+
+/**
+ * Takes missing bundles and damaged pages out of the index, so that their blocks are sent again.
+ * Returns whether the last backup is still whole. Only then may its directories be taken over.
+ * Throws ObjectStoreError.
+ */
+export async function isStillWhole(
+  repository: Repository,
+  last: Backup | undefined,
+  { random, signal }: { readonly random: Random; readonly signal: AbortSignal | undefined },
+): Promise<boolean> {
+  const { index } = repository;
+  const damaged = await new DamageCheck(repository, { signal }).probe(
+    await doubtfulBlocks(repository, random),
+  );
+  const isWhole =
+    last !== undefined &&
+    ((damaged.size === 0 && pagesOf(last) > WALKED_PAGES_MAX && (await hasSameIndexes(repository, last))) ||
+      (await hasAllBlocks(repository, last, signal)));
+  await index.noteDamage();
+  return isWhole;
+}
+
+/** Each block of a backup had a good location in its indexes. Only a later note can revoke one. */
+async function hasSameIndexes({ store, index }: Repository, backup: Backup): Promise<boolean> {
+  const then = new Set(await indexesOf(store, backup));
+  return (
+    then.size > 0 &&
+    [...then].every((name) => index.names.has(name)) &&
+    [...index.notesOfDamage].every((name) => then.has(name))
+  );
+}
+
+async function hasAllBlocks(
+  repository: Repository,
+  { page }: Backup,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  const { blocks, lostPages } = await reachOf(repository, [page], signal);
+  return lostPages.size === 0 && (await repository.index.lacking(blocks)).size === 0;
+}
