@@ -105,4 +105,9 @@ export class MountedPast extends PathQuestions implements SnapshotService, Versi
   async changed(): Promise<undefined> {
     return undefined;
   }
+
+  /** So would the marks. */
+  async unchanged(): Promise<undefined> {
+    return undefined;
+  }
 }

@@ -1,16 +1,15 @@
 import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES, fromHex } from '../base/bytes.ts';
-import { unless } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { instantOfMs, msOfInstant } from '../base/instant.ts';
 import { S_IFDIR } from '../base/posix.ts';
-import { momentName } from '../core/namespace/history/moments.ts';
 import { BackupManifest, type BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Milestone } from '../gen/ringfs/v1/descent.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { SnapshotService } from '../ports/snapshots.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import type { VersionService } from '../ports/versions.ts';
+import { baseOf, type NoBase } from './base.ts';
 import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
 import { Lock, type LockComponents } from './lock.ts';
@@ -27,9 +26,9 @@ import {
 import { checkOwner, claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
 import { addReceipts } from './receipts.ts';
-import { type Entry, Repository } from './repository.ts';
+import { Repository } from './repository.ts';
 import type { Scratch } from './scratch/scratch.ts';
-import { type Base, TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
+import { TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
 import { isStillWhole } from './whole-base.ts';
 
 export interface CreateComponents
@@ -37,7 +36,7 @@ export interface CreateComponents
     Pick<TreeSaverComponents, 'fetch' | 'blocks' | 'trims' | 'signal'> {
   readonly scratch: Scratch;
   readonly snapshots: SnapshotService;
-  readonly versions: Pick<VersionService, 'holding' | 'changed' | 'setMilestone'>;
+  readonly versions: Pick<VersionService, 'holding' | 'unchanged' | 'setMilestone'>;
   readonly cluster: Marker & { readonly epoch: string };
   /** Of the metadata servers. */
   readonly addresses: string[];
@@ -49,6 +48,8 @@ export interface CreateComponents
 
 export interface Created {
   readonly backup: Backup;
+  /** Undefined: it has read only the directories with changes. */
+  readonly noBase: NoBase | undefined;
   readonly sent: BlockSender['sent'];
   /** The first of `backup.omittedFiles`. */
   readonly omittedPaths: string[];
@@ -66,9 +67,6 @@ interface Directory {
 
 /** With more names, a manifest would be larger than the largest block. */
 const INDEXES_NAMED_MAX = 50_000;
-
-/** For `catch`: undefined if history does not have the moment. */
-const unlessGone = unless('ENOENT', 'ESTALE', 'EOPNOTSUPP', 'EACCES');
 
 /** Sets a milestone, so it must follow the reading of the manifests. Throws FsError. */
 export async function originOf(
@@ -100,18 +98,17 @@ export async function createBackup(
     const usable = c.trims && last?.trimmed !== true ? undefined : last;
     const whole = (await isStillWhole(repository, usable, c)) ? usable : undefined;
     const sender = new BlockSender({ ...c, repository, lock });
-    const baseMoment = (await snapshots.find('-0s', signal).catch(unlessGone))?.moment ?? 0;
     const save = async (snapshot: Snapshot): Promise<Created> => {
       const tree = snapshots.open(snapshot);
-      const base = whole && (await baseOf(c, whole, snapshot).catch(unlessGone));
+      const { base, noBase } = whole
+        ? await baseOf({ ...c, repository }, whole, snapshot)
+        : { base: undefined, noBase: whyNotWhole(last, usable) };
       const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
-      // Without `before`, a trimmed backup would read all small files to learn their blocks.
-      const before = whole && (base || c.trims) ? await repository.rootOf(whole) : undefined;
       const { omittedPaths, ...saved } = await saveTree(
         { ...c, repository, sender, tree, base, onProgress },
         directory,
-        before,
       );
+      await repository.index.noteDamage();
       const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
       const { names } = repository.index;
       const manifest: BackupManifest = {
@@ -128,7 +125,7 @@ export async function createBackup(
         // An image from before the snapshot must lack the milestone of this backup.
         milestones: relevant(await versions.setMilestone(signal), backups),
         // A backup that lacks files is no base, so the next one tries them again.
-        baseMoment: saved.omittedFiles === 0 ? baseMoment : 0,
+        baseMoment: saved.omittedFiles === 0 ? snapshot.moment : 0,
         indexes: names.size > INDEXES_NAMED_MAX ? [] : [...names],
       };
       await new Catalog(store).update(objectNames(backups, names));
@@ -139,6 +136,7 @@ export async function createBackup(
       await lock.confirm();
       return {
         backup: { ...manifest, id },
+        noBase,
         omittedPaths,
         sent: sender.sent,
         silentClients: snapshot.silentClients,
@@ -149,6 +147,11 @@ export async function createBackup(
       throw error;
     });
   });
+}
+
+function whyNotWhole(last: Backup | undefined, usable: Backup | undefined): NoBase {
+  if (last === undefined) return 'first';
+  return usable === undefined ? 'untrimmed' : 'damaged';
 }
 
 /** The last milestone, and those that prove the descent from these backups. */
@@ -164,12 +167,12 @@ type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'unreadable
  * A page is written before the blocks of its files are fetched. So after a walk that finds lost
  * blocks, a second one writes the pages without these files. It fetches no block again.
  */
-async function saveTree(
-  c: TreeSaverComponents,
-  directory: Directory,
-  before: Entry | undefined,
-): Promise<Saved> {
-  const { tree, sender, signal } = c;
+async function saveTree(c: TreeSaverComponents, directory: Directory): Promise<Saved> {
+  const { tree, base, sender, signal } = c;
+  const before = base && {
+    entry: base.root,
+    isUnchanged: (await base.unchanged([directory.ino])).has(directory.ino),
+  };
   const lostBefore = sender.lost.size;
   const saver = new TreeSaver(c);
   const root = await saver.save(
@@ -182,7 +185,7 @@ async function saveTree(
   const top = { ...root, omitted: omitted.count === 0 ? undefined : omitted };
   const page = fromHex(await sender.page({ entries: [top], extents: [], xattrs: [] }));
   await sender.finish();
-  if (sender.lost.size > lostBefore) return await saveTree(c, directory, before);
+  if (sender.lost.size > lostBefore) return await saveTree(c, directory);
   return {
     page,
     sums: root.sums,
@@ -190,18 +193,4 @@ async function saveTree(
     omittedPaths: omitted.paths,
     unreadableFiles: unreadable,
   };
-}
-
-async function baseOf(
-  { snapshots, versions, signal }: CreateComponents,
-  { baseMoment, root }: Backup,
-  now: Snapshot,
-): Promise<Base | undefined> {
-  const moment = baseMoment === 0 ? undefined : await snapshots.find(momentName(baseMoment), signal);
-  if (moment === undefined || moment.moment > baseMoment) return undefined;
-  const tree = snapshots.open(moment);
-  // The journal tells only of directories that the moment has.
-  await tree.getattr(root as Ino, signal);
-  const changed = await versions.changed(moment.moment, now.moment, signal);
-  return changed && { tree, changed };
 }

@@ -2,28 +2,51 @@ import { isDirectory } from '../base/posix.ts';
 import type { TreeEntry } from '../client/tree/entries.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import { NameCursor } from './name-cursor.ts';
-import type { Entry } from './repository.ts';
+import type { Entry, Repository } from './repository.ts';
+
+/** In a directory with more subdirectories, a renamed one may be read as if it were new. */
+const RENAMABLE_MAX = 4_096;
 
 /** A cluster that was put back to an older disk may use a version again, at another time. */
-const isSameVersion = (a: Attr, b: Attr): boolean =>
+export const isSameVersion = (a: Attr, b: Attr): boolean =>
   a.ino === b.ino && a.version === b.version && a.ctimeSec === b.ctimeSec && a.ctimeNsec === b.ctimeNsec;
 
-/** The files of one directory in the last backup. Those that have not changed need not be read. */
+/** The entries of one directory in the last backup. Those of a damaged page count as absent. */
 export class SavedFiles {
-  readonly #saved: NameCursor<Entry>;
+  readonly #entries: () => AsyncGenerator<Entry, void>;
+  readonly #byName: NameCursor<Entry>;
+  #subdirectories: Map<number, Entry> | undefined;
 
-  constructor(entries: AsyncIterator<Entry, void>) {
-    this.#saved = new NameCursor(entries);
+  constructor(repository: Repository, directory: Entry) {
+    this.#entries = () => repository.entriesOf(directory, () => undefined);
+    this.#byName = new NameCursor(this.#entries());
   }
 
-  /** The entries of all calls must be in the order of their names. */
-  async unchangedAmong(entries: readonly TreeEntry[]): Promise<Map<TreeEntry, Entry>> {
-    const same = new Map<TreeEntry, Entry>();
+  /**
+   * The saved entries of files that have not changed, and of directories in any state. The entries
+   * of all calls must be in the order of their names.
+   */
+  async among(entries: readonly TreeEntry[]): Promise<Map<TreeEntry, Entry>> {
+    const found = new Map<TreeEntry, Entry>();
     for (const entry of entries) {
-      const saved = await this.#saved.find(entry.name);
-      if (saved === undefined || isDirectory(saved.attr)) continue;
-      if (entry.attr !== undefined && isSameVersion(saved.attr, entry.attr)) same.set(entry, saved);
+      const { name, attr } = entry;
+      if (attr === undefined) continue;
+      let saved = await this.#byName.find(name);
+      if (isDirectory(attr) && saved?.attr.ino !== attr.ino) saved = await this.#renamed(attr.ino);
+      if (saved !== undefined && (isDirectory(attr) || isSameVersion(saved.attr, attr)))
+        found.set(entry, saved);
     }
-    return same;
+    return found;
+  }
+
+  async #renamed(ino: number): Promise<Entry | undefined> {
+    if (this.#subdirectories === undefined) {
+      this.#subdirectories = new Map();
+      for await (const entry of this.#entries()) {
+        if (isDirectory(entry.attr)) this.#subdirectories.set(entry.attr.ino, entry);
+        if (this.#subdirectories.size === RENAMABLE_MAX) break;
+      }
+    }
+    return this.#subdirectories.get(ino);
   }
 }

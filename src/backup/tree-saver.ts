@@ -2,7 +2,7 @@ import { hasCode } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular, S_IFDIR } from '../base/posix.ts';
-import { entriesOf, pagesOf } from '../client/tree/entries.ts';
+import { pagesOf, type TreeEntry } from '../client/tree/entries.ts';
 import { chunksOf, xattrsOf } from '../client/tree/inode-rows.ts';
 import { type SourceEntry, type SourceTree, sourceTree, withContent } from '../client/tree/source-tree.ts';
 import type { BackupEntry, BackupSums } from '../gen/ringfs/v1/backup.ts';
@@ -10,18 +10,19 @@ import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { MetaService } from '../ports/meta-service.ts';
+import type { Base } from './base.ts';
 import type { BlockSender } from './block-sender.ts';
 import { OwnContent } from './own-content.ts';
 import { PageWriter } from './page-writer.ts';
 import { addPath, noPaths } from './path-list.ts';
 import { type Entry, idOf, type Repository } from './repository.ts';
-import { SavedFiles } from './saved-files.ts';
+import { isSameVersion, SavedFiles } from './saved-files.ts';
 
-/** A moment of history from before the last backup. */
-export interface Base {
-  readonly tree: MetaService;
-  /** Its directories below which anything has changed since. */
-  readonly changed: ReadonlySet<number>;
+/** A directory as the base has it. */
+export interface Before {
+  readonly entry: Entry;
+  /** Nothing has changed in it or below it. */
+  readonly isUnchanged: boolean;
 }
 
 export interface TreeSaverComponents {
@@ -74,8 +75,8 @@ export class TreeSaver {
     this.#source = sourceTree(components.tree, 'copy', { signal: components.signal, onPage });
   }
 
-  /** `before`: a directory in the last backup. A base must have it too. Undefined: omitted. */
-  async save(source: SourceEntry, path: Uint8Array, before?: Entry): Promise<BackupEntry | undefined> {
+  /** Undefined: omitted. */
+  async save(source: SourceEntry, path: Uint8Array, before?: Before): Promise<BackupEntry | undefined> {
     const { attr } = source;
     this.#c.signal?.throwIfAborted();
     const entry =
@@ -94,14 +95,14 @@ export class TreeSaver {
     source: SourceEntry,
     attr: Attr,
     path: Uint8Array,
-    before: Entry | undefined,
+    before: Before | undefined,
   ): Promise<BackupEntry | undefined> {
-    const { tree, base, signal, sender } = this.#c;
+    const { tree, signal, sender } = this.#c;
     const { name } = source;
     const pages = new PageWriter((page) => sender.page(page));
     const sums = isDirectory(attr) ? { files: 0, directories: 1, bytes: 0 } : undefined;
-    if (before?.attr.version === attr.version && base?.changed.has(attr.ino) === false) {
-      return this.#counted({ ...before, name });
+    if (before?.isUnchanged === true && isSameVersion(before.entry.attr, attr)) {
+      return this.#counted({ ...before.entry, name });
     }
     if (sums !== undefined) {
       for await (const entry of this.#entries(source, path, before)) {
@@ -124,53 +125,36 @@ export class TreeSaver {
   async *#entries(
     directory: SourceEntry,
     path: Uint8Array,
-    before: Entry | undefined,
+    before: Before | undefined,
   ): AsyncGenerator<BackupEntry | undefined, void> {
-    const { tree, repository, signal } = this.#c;
+    const { tree, base, repository, signal } = this.#c;
     if (before === undefined) {
       for await (const entry of this.#source.entries(directory)) {
         yield await this.save(entry, pathBelow(path, entry.name));
       }
       return;
     }
-    const known = await this.#knownDirectories(before);
-    const saved = new SavedFiles(repository.entriesOf(before));
+    const saved = new SavedFiles(repository, before.entry);
     // The source would read ahead in directories that are left out.
     for await (const page of pagesOf({ tree, ino: directory.ino }, signal)) {
-      const same = await saved.unchangedAmong(page);
+      const known = await saved.among(page);
+      const isKeptFile = (entry: TreeEntry): boolean => known.has(entry) && entry.type !== S_IFDIR;
+      const directories = [...known.keys()].flatMap(({ ino, type }) => (type === S_IFDIR ? ino : []));
+      const unchanged = directories.length === 0 ? undefined : await base?.unchanged(directories);
       const others = await withContent(
         tree,
-        page.filter((entry) => !same.has(entry)),
+        page.filter((entry) => !isKeptFile(entry)),
         signal,
       );
       this.#own?.expect(others);
       for (const entry of page) {
-        const old = same.get(entry);
-        yield old === undefined
-          ? await this.save(others.shift()!, pathBelow(path, entry.name), known.get(entry.ino))
-          : this.#counted(old);
+        const old = known.get(entry);
+        const was = old && { entry: old, isUnchanged: unchanged?.has(entry.ino) === true };
+        yield isKeptFile(entry)
+          ? this.#counted(old!)
+          : await this.save(others.shift()!, pathBelow(path, entry.name), was);
       }
     }
-  }
-
-  /** The subdirectories that the last backup has there, and the base too if there is one. */
-  async #knownDirectories(before: Entry): Promise<Map<number, Entry>> {
-    const { repository, base, signal } = this.#c;
-    const [saved, known] = [new Map<number, Entry>(), new Map<number, Entry>()];
-    if (before.attr.nlink === 2) return known;
-    try {
-      for await (const entry of repository.entriesOf(before)) {
-        if (isDirectory(entry.attr)) saved.set(entry.attr.ino, entry);
-      }
-      if (base === undefined) return saved;
-      for await (const { ino, type } of entriesOf({ tree: base.tree, ino: before.attr.ino }, signal)) {
-        if (type === S_IFDIR && saved.has(ino)) known.set(ino, saved.get(ino)!);
-      }
-    } catch (error) {
-      // History may drop the moment at any time.
-      if (!isGap(error) && !isDenial(error)) throw error;
-    }
-    return known;
   }
 
   /** False if a block is lost. All blocks are tried, so that one walk finds all lost ones. */

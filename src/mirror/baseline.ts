@@ -1,5 +1,7 @@
 import { unless } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
+import { READDIR_ENTRIES_MAX } from '../base/limits.ts';
+import { isDirectory } from '../base/posix.ts';
 import { momentName } from '../core/namespace/history/moments.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
@@ -9,6 +11,7 @@ import type { Site } from './site.ts';
 export interface Baseline {
   /** The attributes that an inode had. Undefined: it may be new. */
   before(attr: Attr): Promise<Attr | undefined>;
+  /** Counts only if `before` has given the present version of the directory. */
   hasChangesBelow(directory: number): boolean;
   /** `before` is about to be called for these entries. */
   expect(directory: number, after: Uint8Array, count: number): Promise<void>;
@@ -31,6 +34,44 @@ export function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   return work.catch(unless('ENOENT', 'ESTALE', 'ENOTDIR'));
 }
 
+type Unchanged = (directories: number[]) => Promise<ReadonlySet<number> | undefined>;
+
+/** The marks of directories need no history. They say nothing of the files in a changed one. */
+class MarkBaseline implements Baseline {
+  readonly #unchanged: Unchanged;
+  readonly #ofFiles: Baseline;
+  /** The directories that are asked for in one turn share a request. */
+  #next: { readonly directories: number[]; readonly answer: ReturnType<Unchanged> } | undefined;
+
+  constructor(unchanged: Unchanged, ofFiles: Baseline) {
+    this.#unchanged = unchanged;
+    this.#ofFiles = ofFiles;
+  }
+
+  async before(attr: Attr): Promise<Attr | undefined> {
+    if (!isDirectory(attr)) return await this.#ofFiles.before(attr);
+    if (this.#next === undefined || this.#next.directories.length === READDIR_ENTRIES_MAX) {
+      const directories: number[] = [];
+      const answer = Promise.resolve().then(() => {
+        this.#next = undefined;
+        return this.#unchanged(directories);
+      });
+      this.#next = { directories, answer };
+    }
+    this.#next.directories.push(attr.ino);
+    return (await this.#next.answer)?.has(attr.ino) === true ? attr : undefined;
+  }
+
+  /** `before` calls such a directory new. */
+  hasChangesBelow(): boolean {
+    return false;
+  }
+
+  expect(directory: number, after: Uint8Array, count: number): Promise<void> {
+    return this.#ofFiles.expect(directory, after, count);
+  }
+}
+
 /** Versions count the changes of an inode, and the journal names the directories above them. */
 export class MomentBaseline implements Baseline {
   readonly #tree: MetaService;
@@ -45,17 +86,31 @@ export class MomentBaseline implements Baseline {
   }
 
   /** Without `to`, the changes up to the present count. */
-  static async since({ meta }: Site, from: Snapshot, to?: number, signal?: AbortSignal): Promise<Baseline> {
+  static async since(
+    { meta }: Site,
+    from: Snapshot,
+    to?: number,
+    signal?: AbortSignal,
+  ): Promise<MomentBaseline> {
     const changed = await unlessGone(meta.versions.changed(from.moment, to, signal));
     return new MomentBaseline(meta.snapshots.open(from), changed, signal);
   }
 
-  /** Since the last moment of history before `index`. ALL_CHANGED if there is none. */
+  /**
+   * Since the last moment of history before `index`. If the journal cannot tell, the marks of the
+   * directories may, but only with `to`. ALL_CHANGED if neither a moment nor the marks are there.
+   */
   static async sinceIndex(site: Site, index: number, to?: number, signal?: AbortSignal): Promise<Baseline> {
     const { mirror, snapshots } = site.meta;
     const moment = index === 0 ? 0 : await mirror.momentBefore(index, signal);
     const from = moment === 0 ? undefined : await unlessGone(snapshots.find(momentName(moment), signal));
-    return from === undefined ? ALL_CHANGED : await MomentBaseline.since(site, from, to, signal);
+    const ofMoment = from && (await MomentBaseline.since(site, from, to, signal));
+    const known = ofMoment ?? ALL_CHANGED;
+    if (index === 0 || to === undefined || (ofMoment !== undefined && ofMoment.#changed !== undefined))
+      return known;
+    const unchanged: Unchanged = (directories) =>
+      site.meta.versions.unchanged({ directories, from: index, to }, signal);
+    return (await unchanged([])) === undefined ? known : new MarkBaseline(unchanged, known);
   }
 
   before({ ino }: Attr): Promise<Attr | undefined> {

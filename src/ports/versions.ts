@@ -2,7 +2,7 @@ import type { Ino } from '../base/ids.ts';
 import type { Milestone } from '../gen/ringfs/v1/descent.ts';
 import type { LastBackup } from '../gen/ringfs/v1/last_backups.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
-import type { CountLinks, PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
+import type { CountLinks, FindUnchanged, PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
 
 type Names = readonly Uint8Array[];
 
@@ -25,6 +25,11 @@ export interface VersionService {
     to: number | undefined,
     signal?: AbortSignal,
   ): Promise<ReadonlySet<number> | undefined>;
+  /**
+   * Those of up to READDIR_ENTRIES_MAX directories that had no change in or below them between two
+   * log indexes, however old. Undefined: the cluster cannot tell, as below level 7.
+   */
+  unchanged(question: FindUnchanged, signal?: AbortSignal): Promise<ReadonlySet<number> | undefined>;
   /** The same questions, with the answers that a key for a directory would get. */
   forVisitor(visitor: Visitor): VersionService;
   /** Returns the descent of the cluster, which ends with a new milestone. Empty below level 5. */

@@ -7,6 +7,7 @@ import type { BlockId } from '../../src/base/ids.ts';
 import { isSymlink } from '../../src/base/posix.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
 import type { Bundle } from '../../src/gen/ringfs/v1/backup.ts';
+import type { FindUnchanged } from '../../src/gen/ringfs/v1/versions.ts';
 import { orLong } from '../support/long.ts';
 import { BackupSite } from '../support/meta/backup-site.ts';
 import { type Described, HistorySite } from '../support/meta/history-site.ts';
@@ -109,7 +110,11 @@ function run(seed: number): Promise<void> {
 
 const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
   'no directory counts as changed': (t) =>
-    t.mock.method(VersionClient.prototype, 'changed', async () => new Set()),
+    t.mock.method(
+      VersionClient.prototype,
+      'unchanged',
+      async ({ directories }: FindUnchanged) => new Set(directories),
+    ),
   'a lost index goes unnoticed': (t) => {
     const { has } = BlockIndex.prototype;
     const onceListed = new Set<string>();

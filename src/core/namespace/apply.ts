@@ -33,6 +33,7 @@ import { expireSessions, openSession } from './sessions.ts';
 import { changeForms, forgetForms } from './tiers/forms.ts';
 import { removeTier, setTier, tickTiers } from './tiers/tiers.ts';
 import type { ApplyOutcome, StoredRows } from './types.ts';
+import { beginMarks } from './usage/change-marks.ts';
 import { countInodes, countReaped, countUsage } from './usage/count.ts';
 import { setQuota } from './usage/quotas.ts';
 import { rollUp } from './usage/roll-up.ts';
@@ -93,9 +94,9 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
     case 'registerBlockNode':
       return registerBlockNode(rows, index, body.value);
     case 'initCluster':
-      return initCluster(rows, index, body.value);
+      return beginMarks(rows, initCluster(rows, index, body.value));
     case 'raiseLevel':
-      return raiseLevel(rows, index, body.value);
+      return beginMarks(rows, raiseLevel(rows, index, body.value));
     case 'beginEpoch':
       return beginEpoch(rows, index, body.value);
     case 'setGarbageHold':
@@ -151,7 +152,7 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
     case 'setQuota':
       return setQuota(rows, index, body.value);
     case 'countInodes':
-      return countInodes(rows, index, body.value);
+      return beginMarks(rows, countInodes(rows, index, body.value));
     case 'notePurge':
       return notePurge(rows, index, body.value);
     case 'moveSetting':

@@ -51,6 +51,8 @@ export const LEVEL = {
   sealedPieces: 7,
   /** The same level: the leader leases the names of snapshots. */
   leasedNames: 7,
+  /** The same level: each directory has the index of the last change below it. */
+  changeMarks: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -33,6 +33,11 @@ export const readVersions: Rule<ReadVersions> = message({
       removal: nothing,
       links: message({ inos: listOf(judgedLater, READDIR_ENTRIES_MAX), moment: optional(logIndex) }),
       changed: message({ from: logIndex, to: optional(logIndex) }),
+      unchanged: message({
+        directories: listOf(judgedLater, READDIR_ENTRIES_MAX),
+        from: logIndex,
+        to: logIndex,
+      }),
     }),
   ),
   visitor: optional(

@@ -90,7 +90,7 @@ class MirrorLoop {
     if (comparedAll) {
       this.#warn(
         'history',
-        'all files were compared, because the history of the source does not reach back to the last delta; see: ringfs retention list',
+        'all files were compared, because the source cannot tell what has changed since the last delta; if this repeats, see: ringfs cluster upgrade --dry-run',
       );
     }
     if (damaged.length === 0) return;

@@ -124,7 +124,7 @@ export class BackupSite {
     return {
       versions: {
         holding: versions.holding.bind(versions),
-        changed: versions.changed.bind(versions),
+        unchanged: versions.unchanged.bind(versions),
         setMilestone: async () => [...image, { timeline: 'clone', index: index++ }],
       },
     };

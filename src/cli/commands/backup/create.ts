@@ -19,7 +19,7 @@ import { printable, warn } from '../../../text/terminal-text.ts';
 import type { CreateFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
-import { jsonOf, OMITTED, pathsText, prunedLines, textOf } from './report.ts';
+import { jsonOf, noBaseText, OMITTED, pathsText, prunedLines, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { markerOf, type Place, refuseMachine, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
@@ -109,7 +109,9 @@ async function createAndPrune(
   flags: CreateFlags,
   onMade: (() => void) | undefined,
 ): Promise<void> {
-  const { backup, omittedPaths, sent, silentClients } = await createBackup(
+  // `checkPlace` has said so.
+  const isNewPlace = (await readMarker(place.store)) === undefined;
+  const { backup, noBase, omittedPaths, sent, silentClients } = await createBackup(
     ...(await prepare(place, client, flags)),
   );
   onMade?.();
@@ -117,6 +119,7 @@ async function createAndPrune(
   if (place.folder !== undefined) rememberDisk(place.folder);
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
   if (flags.json !== true) printLines([made]);
+  if (noBase !== undefined && !isNewPlace) warn(noBaseText(noBase));
   if (silentClients.length > 0) warn(printable(`it may lack unsent changes of: ${silentClients.join(', ')}`));
   if (backup.omittedFiles > 0) warn(pathsText(OMITTED, { count: backup.omittedFiles, paths: omittedPaths }));
   else await tellCluster(client, backup, place.signal);
@@ -129,7 +132,13 @@ async function createAndPrune(
     }
   } finally {
     // The backup is reported even if its prune fails.
-    const json = { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients };
+    const json = {
+      ...jsonOf(backup),
+      sentBlocks: sent.blocks,
+      sentBytes: sent.bytes,
+      noBase: noBase ?? null,
+      silentClients,
+    };
     if (flags.json === true) printJson({ ...json, omittedPaths, removed: pruned?.removed.map(jsonOf) ?? [] });
     else if (pruned !== undefined) printLines(prunedLines(pruned));
   }

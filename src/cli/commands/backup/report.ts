@@ -1,3 +1,4 @@
+import type { NoBase } from '../../../backup/base.ts';
 import { type Backup, shortName, timeOf } from '../../../backup/manifests.ts';
 import type { PathList } from '../../../backup/path-list.ts';
 import type { Pruned } from '../../../backup/prune.ts';
@@ -28,6 +29,18 @@ export const prunedLines = ({ removed, kept, spared, bytes }: Pruned, verb = 'de
 
 export const missingText = (ids: readonly string[]): string =>
   `${numbered(ids.length, 'backup is', 'backups are')} missing: ${ids.map(shortName).join(', ')}\n  put the files of backups/ back, or accept the loss with: ringfs backup repair`;
+
+const NO_BASE: Readonly<Record<NoBase, string>> = {
+  first: 'the place has no earlier backup of this directory from this cluster',
+  untrimmed: 'the last backup has bytes of other files',
+  damaged: 'the last backup is damaged; see: ringfs backup verify',
+  incomplete: 'the last backup lacks files',
+  unmarked:
+    'the cluster cannot tell what has changed since the last backup; if this repeats, see: ringfs cluster upgrade --dry-run',
+};
+
+export const noBaseText = (reason: NoBase): string =>
+  `this backup had no base, so it has read the whole tree\n  ${NO_BASE[reason]}`;
 
 export const OMITTED = 'the backup lacks files that were unreadable or purged when it was made';
 

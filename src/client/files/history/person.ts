@@ -58,6 +58,7 @@ function versionsOf(c: HistoryComponents, user: Identity): VersionService {
     links: (question, signal) => versions.links(question, signal),
     // The journal would tell of directories that are closed to her.
     changed: async () => undefined,
+    unchanged: async () => undefined,
     holding: (directory, work, signal) => versions.holding(directory, work, signal),
     forVisitor: refuse,
     setMilestone: refuse,

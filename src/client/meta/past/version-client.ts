@@ -2,12 +2,14 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
+import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
 import type { Milestone } from '../../../gen/ringfs/v1/descent.ts';
 import type { LastBackup } from '../../../gen/ringfs/v1/last_backups.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
   CountLinks,
+  FindUnchanged,
   HoldTree,
   HoldTreeReply,
   PathEvent,
@@ -81,6 +83,12 @@ export class VersionClient extends PathQuestions implements VersionService {
     signal?: AbortSignal,
   ): Promise<Set<number> | undefined> {
     const { known, directories } = await this.ask([], { $case: 'changed', value: { from, to } }, signal);
+    return known ? new Set(directories) : undefined;
+  }
+
+  async unchanged(value: FindUnchanged, signal?: AbortSignal): Promise<Set<number> | undefined> {
+    if (knownLevel(this.#state.session.known) < LEVEL.changeMarks) return undefined;
+    const { known, directories } = await this.ask([], { $case: 'unchanged', value }, signal);
     return known ? new Set(directories) : undefined;
   }
 

@@ -6,6 +6,7 @@ import { COUNTERS_KEY, inodeKey } from '../keys.ts';
 import { done } from '../outcome.ts';
 import { ATTR, COUNTERS, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
+import { marksOf } from './change-marks.ts';
 import { Charges } from './charge.ts';
 import { keepEndedQuota } from './quotas.ts';
 import { Sums } from './sums.ts';
@@ -28,9 +29,16 @@ export function countUsage(rows: Rows, outcome: ApplyOutcome): ApplyOutcome {
     if (previousVersion === 0 && isDirectory(attr)) rows.knownAbsent(directoryUsageKey(attr.ino));
   }
   const sums = new Sums(rows, state);
-  sums.add(Charges.of(changes, (ino) => isCounted(state, ino)));
+  const { index } = outcome.result;
+  const marks = state.markedAfter === undefined ? undefined : marksOf(changes);
+  sums.add(
+    Charges.of(changes, (ino) => isCounted(state, ino)),
+    marks?.directories,
+    index,
+  );
+  if (marks?.isComplete === false) sums.setState({ markedAfter: index });
   if (sums.state === state) return outcome;
-  for (const quota of sums.endedLimits) keepEndedQuota(rows, outcome.result.index, quota);
+  for (const quota of sums.endedLimits) keepEndedQuota(rows, index, quota);
   return { ...outcome, usageQueued: queueLength(sums.state), quotas: sums.endedQuotas };
 }
 

@@ -44,5 +44,6 @@ function report(rows: Rows, sums: Sums, directory: number): void {
   if (row?.reported === undefined) return;
   rows.write(key, DIRECTORY_USAGE, { ...row, reported: undefined });
   const parent = rows.read(inodeKey(directory), ATTR)?.parent;
-  if (parent !== undefined) sums.addToDirectory(parent, plus(row.sum ?? noUsage(), row.reported, -1));
+  if (parent === undefined) return;
+  sums.addToDirectory(parent, plus(row.sum ?? noUsage(), row.reported, -1), row.changedAt);
 }

@@ -43,7 +43,8 @@ export class Sums {
     return row?.reported ?? row?.sum ?? NONE;
   }
 
-  add({ directories, owners, moves }: Charges): void {
+  /** The directories of `marked` get the mark `index`. */
+  add({ directories, owners, moves }: Charges, marked?: ReadonlySet<number>, index = 0): void {
     const changes = moves.length === 0 ? directories : new Map(directories);
     for (const { ino, from, to } of moves) {
       const reported = this.reportedBy(ino);
@@ -55,7 +56,11 @@ export class Sums {
       this.#remove(ino);
       changes.delete(ino);
     }
-    for (const [directory, change] of changes) this.addToDirectory(directory, change);
+    for (const [directory, change] of changes) {
+      this.addToDirectory(directory, change, marked?.has(directory) === true ? index : undefined);
+    }
+    for (const directory of marked ?? [])
+      if (!changes.has(directory)) this.addToDirectory(directory, NONE, index);
     for (const [owner, change] of owners) this.#addToOwner(owner, change);
   }
 
@@ -72,13 +77,20 @@ export class Sums {
     this.#rows.del(key);
   }
 
-  addToDirectory(directory: number, change: Usage): void {
-    if (isZero(change)) return;
+  addToDirectory(directory: number, change: Usage, mark?: number): void {
+    if (mark === undefined && isZero(change)) return;
     const key = directoryUsageKey(directory);
     const row = this.#rows.read(key, DIRECTORY_USAGE);
+    const changedAt = (mark ?? 0) > (row?.changedAt ?? 0) ? mark : row?.changedAt;
+    if (changedAt === row?.changedAt && isZero(change)) return;
     const before = row?.sum ?? NONE;
     const reported = directory === ROOT_INO ? undefined : (row?.reported ?? before);
-    this.#rows.write(key, DIRECTORY_USAGE, { ...row, sum: storable(plus(before, change)), reported });
+    this.#rows.write(key, DIRECTORY_USAGE, {
+      ...row,
+      sum: storable(plus(before, change)),
+      reported,
+      changedAt,
+    });
     if (reported !== undefined && row?.reported === undefined) this.#enqueue(directory);
   }
 

@@ -20,7 +20,7 @@ export interface BackupManifest {
   /** of the cluster */
   identity: string;
   epoch: string;
-  /** a moment of history that is not later than the backup; 0: none */
+  /** a log index that is not later than the backup; 0: it is no base */
   baseMoment: number;
   /** has one entry: the directory */
   page: Uint8Array;

@@ -56,6 +56,8 @@ export interface UsageStateRow {
   queueEnd: number;
   /** rows of quotas */
   quotas: number;
+  /** each later change has set `changed_at`. Needs level 7. */
+  markedAfter?: number | undefined;
 }
 
 export interface DirectoryUsageRow {
@@ -65,7 +67,11 @@ export interface DirectoryUsageRow {
     | undefined;
   /** what the parent has of it; absent: `sum`, and the directory is not queued */
   reported?: Usage | undefined;
-  hasQuota?: boolean | undefined;
+  hasQuota?:
+    | boolean
+    | undefined;
+  /** The log index of the last change in it, or of one that a subdirectory has reported. Needs level 7. */
+  changedAt?: number | undefined;
 }
 
 export interface UsageQueueRow {
@@ -356,7 +362,7 @@ export const Usage: MessageFns<Usage> = {
 };
 
 function createBaseUsageStateRow(): UsageStateRow {
-  return { uncountedFrom: 0, uncountedEnd: 0, queueHead: 0, queueEnd: 0, quotas: 0 };
+  return { uncountedFrom: 0, uncountedEnd: 0, queueHead: 0, queueEnd: 0, quotas: 0, markedAfter: undefined };
 }
 
 export const UsageStateRow: MessageFns<UsageStateRow> = {
@@ -375,6 +381,9 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
     }
     if (message.quotas !== 0) {
       writer.uint32(40).uint64(message.quotas);
+    }
+    if (message.markedAfter !== undefined) {
+      writer.uint32(48).uint64(message.markedAfter);
     }
     return writer;
   },
@@ -432,6 +441,14 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
             message.quotas = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.markedAfter = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -446,7 +463,7 @@ export const UsageStateRow: MessageFns<UsageStateRow> = {
 };
 
 function createBaseDirectoryUsageRow(): DirectoryUsageRow {
-  return { sum: undefined, reported: undefined, hasQuota: undefined };
+  return { sum: undefined, reported: undefined, hasQuota: undefined, changedAt: undefined };
 }
 
 export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
@@ -459,6 +476,9 @@ export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
     }
     if (message.hasQuota !== undefined) {
       writer.uint32(24).bool(message.hasQuota);
+    }
+    if (message.changedAt !== undefined) {
+      writer.uint32(32).uint64(message.changedAt);
     }
     return writer;
   },
@@ -498,6 +518,14 @@ export const DirectoryUsageRow: MessageFns<DirectoryUsageRow> = {
             }
 
             message.hasQuota = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.changedAt = longToNumber(reader.uint64());
             continue;
           }
         }

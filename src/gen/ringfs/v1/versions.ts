@@ -38,7 +38,9 @@ export interface ReadVersions {
   /** about the whole tree of the client */
   { $case: "changed"; value: FindChanged } | //
   /** also about the whole tree */
-  { $case: "links"; value: CountLinks } | undefined;
+  { $case: "links"; value: CountLinks } | //
+  /** the same. Needs level 7. */
+  { $case: "unchanged"; value: FindUnchanged } | undefined;
   visitor?: Visitor | undefined;
 }
 
@@ -61,6 +63,9 @@ export interface ReadVersionsReply {
     | { $case: "removal"; value: Removal }
     | { $case: "changed"; value: ChangedDirectories }
     | { $case: "links"; value: LinkCounts }
+    | //
+    /** has the unchanged ones */
+    { $case: "unchanged"; value: ChangedDirectories }
     | undefined;
 }
 
@@ -171,6 +176,16 @@ export interface FindChanged {
   to?: number | undefined;
 }
 
+/**
+ * Asks which of some directories had no change in or below them between two log indexes. It needs no history.
+ * A directory that has changed after `to` may count as changed.
+ */
+export interface FindUnchanged {
+  directories: number[];
+  from: number;
+  to: number;
+}
+
 export interface ChangedDirectories {
   /** false: any directory may have changes */
   known: boolean;
@@ -267,6 +282,9 @@ export const ReadVersions: MessageFns<ReadVersions> = {
       case "links":
         CountLinks.encode(message.question.value, writer.uint32(58).fork()).join();
         break;
+      case "unchanged":
+        FindUnchanged.encode(message.question.value, writer.uint32(66).fork()).join();
+        break;
     }
     if (message.visitor !== undefined) {
       Visitor.encode(message.visitor, writer.uint32(50).fork()).join();
@@ -333,6 +351,14 @@ export const ReadVersions: MessageFns<ReadVersions> = {
             }
 
             message.question = { $case: "links", value: CountLinks.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.question = { $case: "unchanged", value: FindUnchanged.decode(reader, reader.uint32()) };
             continue;
           }
           case 6: {
@@ -446,6 +472,9 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
       case "links":
         LinkCounts.encode(message.answer.value, writer.uint32(58).fork()).join();
         break;
+      case "unchanged":
+        ChangedDirectories.encode(message.answer.value, writer.uint32(66).fork()).join();
+        break;
     }
     return writer;
   },
@@ -501,6 +530,14 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
             }
 
             message.answer = { $case: "links", value: LinkCounts.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.answer = { $case: "unchanged", value: ChangedDirectories.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1258,6 +1295,88 @@ export const FindChanged: MessageFns<FindChanged> = {
           }
           case 2: {
             if (tag !== 16) {
+              break;
+            }
+
+            message.to = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFindUnchanged(): FindUnchanged {
+  return { directories: [], from: 0, to: 0 };
+}
+
+export const FindUnchanged: MessageFns<FindUnchanged> = {
+  encode(message: FindUnchanged, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.directories.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.directories) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.from !== 0) {
+      writer.uint32(16).uint64(message.from);
+    }
+    if (message.to !== 0) {
+      writer.uint32(24).uint64(message.to);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FindUnchanged {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFindUnchanged();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.directories.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.directories.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
               break;
             }
 

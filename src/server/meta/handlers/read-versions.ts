@@ -25,6 +25,7 @@ import { checkInside, onlyInside } from '../access/key-rights.ts';
 import { closedPeriods, mayKnow } from '../access/past-rights.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import type { SessionContext } from '../requests/context.ts';
+import { findUnchanged } from './find-unchanged.ts';
 import { scopeOf } from './scope-of.ts';
 
 /** A search lets other work run after this time. */
@@ -60,8 +61,8 @@ async function screenedAnswer(
   const key = await ctx.lead.permissions.of(ctx.rights);
   if (key === undefined || answer === undefined) return answer;
   const { $case, value } = answer;
-  // These two have only numbers of inodes and of their links.
-  if ($case === 'links' || $case === 'changed') return answer;
+  // These have only numbers of inodes and of their links.
+  if ($case === 'links' || $case === 'changed' || $case === 'unchanged') return answer;
   const root = visitor === undefined || visitor.root === ROOT_INO ? key.tree.root : visitor.root;
   if (!(await mayKnow(ctx, root))) throw denied();
   const closed = await closedPeriods(ctx, key, { root, names }, $case === 'versions' ? 0 : R_OK | X_OK);
@@ -130,6 +131,8 @@ async function answerTo(
       return { $case, value: (await momentBeforeRemoval(reader, names)) ?? { moment: 0 } };
     case 'links':
       return { $case, value: { counts: await linkCounts(ctx, reader, value) } };
+    case 'unchanged':
+      return { $case, value: await findUnchanged(ctx, value) };
     case 'changed': {
       await requireReadable(ctx, value.from);
       // The journal does not know the directories in which a silent mount has changes.

@@ -25,6 +25,8 @@ export interface UsageCounterComponents extends ChoreComponents {
  */
 export class UsageCounter extends Chore {
   readonly #c: UsageCounterComponents;
+  /** All changes up to this log index have reached the root. */
+  #rolledUpTo = 0;
 
   constructor(components: UsageCounterComponents) {
     super(components, { intervalMs: RETRY_MS, failure: 'usage was not counted', run: () => this.#work() });
@@ -53,9 +55,34 @@ export class UsageCounter extends Chore {
     const { state, sums } = await readSums(this.#c.replica.state, directories);
     if (!isAllCounted(state)) return undefined;
     if (queueLength(state) === 0) return sums;
-    for (let left = FURTHER_ROLL_UPS_MAX + queueLength(state) / QUEUED_MAX; ; left--) {
-      const { usageQueued, usages } = await this.rollUp(directories);
-      if (usageQueued === 0 || left <= 0) return usages;
+    return (await this.#drain(directories, queueLength(state))).usages;
+  }
+
+  /**
+   * Lets the changes up to an applied log index reach the root. False if writers refill the queue
+   * too fast. Throws what Replica.propose throws.
+   */
+  async rollUpTo(index: number): Promise<boolean> {
+    const { replica } = this.#c;
+    if (index <= this.#rolledUpTo) return true;
+    const applied = replica.appliedIndex();
+    await replica.waitApplied(applied);
+    const state = await readUsageState(replica.state);
+    if (state === undefined || index > applied) return false;
+    if (queueLength(state) > 0) {
+      const { usageQueued, result } = await this.#drain([], queueLength(state));
+      if (usageQueued !== 0) return false;
+      await replica.waitApplied(result.index);
+    }
+    this.#rolledUpTo = Math.max(this.#rolledUpTo, applied);
+    return true;
+  }
+
+  /** The outcome of the last command. */
+  async #drain(wanted: readonly number[], queued: number): Promise<ApplyOutcome> {
+    for (let left = FURTHER_ROLL_UPS_MAX + queued / QUEUED_MAX; ; left--) {
+      const outcome = await this.rollUp(wanted);
+      if (outcome.usageQueued === 0 || left <= 0) return outcome;
     }
   }
 
