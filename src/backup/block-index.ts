@@ -3,7 +3,7 @@ import { fromHex } from '../base/bytes.ts';
 import { getOrInsert } from '../base/get-or-insert.ts';
 import type { BlockId } from '../base/ids.ts';
 import { formsIn } from '../content/block-form.ts';
-import { BackupIndex, type Bundle } from '../gen/ringfs/v1/backup.ts';
+import { BackupIndex, type BackupProof, type Bundle } from '../gen/ringfs/v1/backup.ts';
 import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
 import { BlockSet } from './block-set.ts';
 import { listBundles } from './bundle-names.ts';
@@ -28,6 +28,8 @@ export class BlockIndex {
   readonly unreadable: string[] = [];
   /** Of those that list damage. */
   readonly notesOfDamage = new Set<string>();
+  /** The last prune has left one, unless it was killed or its backups are small. */
+  readonly proofs: BackupProof[] = [];
   readonly listings: Listings;
   /** The rows of the copies that were good until this run has read them. */
   #unnoted: Bits;
@@ -51,6 +53,7 @@ export class BlockIndex {
         continue;
       }
       index.names.add(id);
+      if (object.proof !== undefined) index.proofs.push(object.proof);
       if (object.damaged) index.notesOfDamage.add(id);
       for (const bundle of object.bundles) (object.damaged ? notes : listings).put(bundle, 'append');
     }

@@ -12,6 +12,7 @@ import type { VersionService } from '../ports/versions.ts';
 import { baseOf, type NoBase } from './base.ts';
 import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
+import { INDEXES_NAMED_MAX } from './limits.ts';
 import { Lock, type LockComponents } from './lock.ts';
 import {
   type Backup,
@@ -64,9 +65,6 @@ interface Directory {
   /** As in BackupManifest. */
   readonly subtree: string;
 }
-
-/** With more names, a manifest would be larger than the largest block. */
-const INDEXES_NAMED_MAX = 50_000;
 
 /** Sets a milestone, so it must follow the reading of the manifests. Throws FsError. */
 export async function originOf(

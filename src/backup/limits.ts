@@ -18,6 +18,8 @@ export const DAMAGE_LISTED_MAX = 10_000;
 export const INDEX_INTERVAL_MS = 30_000;
 /** With it, an index is smaller than the largest block. */
 export const INDEX_BLOCKS_MAX = 32_768;
+/** With more names of indexes, a manifest or a proof would be larger than the largest block. */
+export const INDEXES_NAMED_MAX = 50_000;
 /** A page ends at this size. With one more item, it is still smaller than the largest block. */
 export const PAGE_BYTES = 1 * MIB;
 /** The extents and attributes of a file stay in its entry up to this size. */

@@ -6,7 +6,7 @@ import { listBundles } from './bundle-names.ts';
 import { DamageCheck } from './damage.ts';
 import { doubtfulBlocks } from './doubtful.ts';
 import { type Backup, MANIFESTS, readManifests, shortName } from './manifests.ts';
-import { reachOf } from './reach.ts';
+import { reachBeyond, reachOf } from './reach.ts';
 import { missingBackups } from './receipts.ts';
 import type { Repository } from './repository.ts';
 
@@ -94,22 +94,21 @@ export async function provenBlocks(
   throw refusal('a new backup may heal it; to prune anyway, add --force');
 }
 
-/** The blocks of each successor that one of the backups which it replaces lacks. */
+/** At least the blocks of each successor that one of the backups which it replaces lacks. */
 async function replacingBlocks(
   repository: Repository,
   removed: Plan['removed'],
   signal: AbortSignal | undefined,
 ): Promise<BlockSet> {
-  const blocksOf = async ({ page }: Backup): Promise<BlockSet> =>
-    (await reachOf(repository, [page], signal)).blocks;
   const replacing = repository.index.newSet();
   for (const successor of new Set(removed.values())) {
-    const own = await blocksOf(successor);
     const replaced = [...removed.keys()].filter((backup) => removed.get(backup) === successor);
-    for (const backup of replaced.length > COMPARED_BACKUPS_MAX ? [undefined] : replaced) {
-      const shared = backup && (await blocksOf(backup));
-      await replacing.addAll(await own.filter((each) => shared?.numbers.has(each) !== true));
+    if (replaced.length > COMPARED_BACKUPS_MAX) {
+      await replacing.addAll((await reachOf(repository, [successor.page], signal)).blocks);
+      continue;
     }
+    for (const { page } of replaced)
+      await replacing.addAll(await reachBeyond(repository, successor.page, page, signal));
   }
   return replacing;
 }

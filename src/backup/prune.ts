@@ -21,6 +21,7 @@ import { idOf, Repository } from './repository.ts';
 import { type Keeping, Retention } from './retention.ts';
 import type { Scratch } from './scratch/scratch.ts';
 import { Sweep } from './sweep.ts';
+import { writeProof } from './whole-base.ts';
 
 export interface PruneComponents extends LockComponents {
   readonly scratch: Scratch;
@@ -96,6 +97,8 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   }
   await lock.confirm();
   const indexes = new Set([...(await index.write(staying())), ...index.notesOfDamage]);
+  const proof = await writeProof(store, force ? [] : kept, indexes);
+  if (proof !== undefined) indexes.add(proof);
   await lock.delete(pruned.removed.map(({ id }) => receiptName(id)));
   await lock.delete(objectNames(pruned.removed));
   await lock.delete(

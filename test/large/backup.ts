@@ -18,12 +18,13 @@ export const BACKUP: Job = {
       const backup = (name: string, command: string, ...args: string[]) =>
         measured(name, 'backup', command, place, ...args, '--servers', group.addresses());
       await backup('the first backup', 'create');
-      await addSyntheticBackups(place, size);
+      const id = await addSyntheticBackups(place, size);
       yield await backup('create, no change', 'create');
       yield await backup('verify --fast', 'verify', '--fast');
       yield await backup('verify', 'verify');
       yield await backup('prune', 'prune', '--keep', '1');
-      yield await backup('restore a part', 'restore', '--path', `${SYNTHETIC}/00000000`, '--to', '/copy');
+      const part = `${SYNTHETIC}/00000000`;
+      yield await backup('restore a part', 'restore', '--backup', id, '--path', part, '--to', '/copy');
     } finally {
       await group.close();
     }

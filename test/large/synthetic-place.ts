@@ -104,8 +104,8 @@ class Builder {
   }
 }
 
-/** Adds a backup with so many files to a place, and a later one that lacks a tenth of them. */
-export async function addSyntheticBackups(place: string, files: number): Promise<void> {
+/** Adds a backup with so many files, and a later one without a tenth of them. Returns its id. */
+export async function addSyntheticBackups(place: string, files: number): Promise<string> {
   const store = new FolderStore(place);
   const [model] = (await readManifests(store)).backups;
   const marker = { identity: model!.identity, contentKey: '' };
@@ -117,11 +117,13 @@ export async function addSyntheticBackups(place: string, files: number): Promise
     builder.directory(at, WIDTH, (each) => builder.file(each));
   const tops: BackupEntry[] = [];
   while (tops.length * WIDTH ** 2 < files) tops.push(await builder.directory(tops.length, WIDTH, leaf));
+  let id = '';
   for (const [order, count] of [tops.length, Math.ceil(0.9 * tops.length)].entries()) {
     const root = await builder.directory(0, count, async (at) => tops[at]!);
     const page = fromHex(await builder.page({ entries: [root], extents: [], xattrs: [] }));
     await builder.finish();
     const own = { path: SYNTHETIC, root: 2 ** 40, page, sums: root.sums, orderMs: order + 1, trimmed: true };
-    await putNamed(store, MANIFESTS, BackupManifest.encode({ ...model!, ...own }).finish());
+    id = await putNamed(store, MANIFESTS, BackupManifest.encode({ ...model!, ...own }).finish());
   }
+  return id;
 }

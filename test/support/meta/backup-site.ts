@@ -186,6 +186,12 @@ export class BackupSite {
     return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 
+  /** Flips a bit in the best copy of a block. */
+  async rot(id: BlockId, at = 20): Promise<void> {
+    const { bundle, offset } = (await this.open()).index.find(id)!;
+    this.store.objects.get(bundle.name)![offset + at]! ^= 1;
+  }
+
   open(): Promise<Repository> {
     return Repository.open({ store: this.store, scratch: memoryScratch() }, this.#marker, this.#key);
   }

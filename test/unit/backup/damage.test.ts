@@ -10,11 +10,6 @@ import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 
-async function rot(backups: BackupSite, id: BlockId, at = 20): Promise<void> {
-  const { bundle, offset } = (await backups.open()).index.find(id)!;
-  backups.store.objects.get(bundle.name)![offset + at]! ^= 1;
-}
-
 const blockOfFile = ({ ring }: BackupSite): BlockId => [...ring.keys()][0]!;
 
 describe('damage in a place of backups', () => {
@@ -44,7 +39,7 @@ describe('damage in a place of backups', () => {
 
   test('of the head of a form hides no other block from a repair', async (backups) => {
     await backups.create();
-    await rot(backups, blockOfFile(backups), 13);
+    await backups.rot(blockOfFile(backups), 13);
     await backups.store.delete(named(backups, 'index/'));
     assert.deepEqual(await repair(backups.components(), false), {
       foundBlocks: 4,
@@ -58,7 +53,7 @@ describe('damage in a place of backups', () => {
   test('of a file leaves out all its names, wherever the restore is killed', async (backups, site) => {
     await site.commit(op.link(await site.ino('/src/a/f'), await site.ino('/src/b'), 'second'));
     const { backup } = await backups.create();
-    await rot(backups, blockOfFile(backups));
+    await backups.rot(blockOfFile(backups));
     const expected = await site.tree('/src');
     for (const path of ['/a/f', '/b/second']) expected.delete(path);
     for (let commits = 0, isKilled = true; isKilled; commits++) {
@@ -90,7 +85,7 @@ describe('damage in a place of backups', () => {
   test('of a page costs only its directory, until the next backup', async (backups, site) => {
     const { backup } = await backups.create();
     const repository = await backups.open();
-    await rot(backups, idOf((await entryAt(repository, backup, [op.bytes('a')]))!.pages[0]!));
+    await backups.rot(idOf((await entryAt(repository, backup, [op.bytes('a')]))!.pages[0]!));
     const damaged = new Set<string>();
     const { files } = await backups.restore(backup, '/copy', undefined, damaged);
     assert.deepEqual([files, ...damaged, await site.text('/copy/b/g')], [1, '/copy/a', '/src/b/g']);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import { mirrorLines, mirrorReport, mirrorRisks } from '../../../src/admin/health/mirror-report.ts';
 import { fromHex } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
@@ -9,7 +9,11 @@ import { xattrDifferences } from '../../../src/client/tree/differences.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { inodeKey } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
-import { EXTENTS_PER_CHUNK_MAX, LINK_COUNT_MAX } from '../../../src/core/namespace/limits.ts';
+import {
+  DIRECTORIES_OF_FILE_MAX,
+  EXTENTS_PER_CHUNK_MAX,
+  LINK_COUNT_MAX,
+} from '../../../src/core/namespace/limits.ts';
 import { readMirror, SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
 import { readCluster } from '../../../src/core/namespace/read.ts';
 import { ATTR } from '../../../src/core/namespace/rows.ts';
@@ -196,9 +200,35 @@ describe('a delta', () => {
   );
 
   it(
-    'compares all files if history has lost the last one',
+    'reads only the directories above a change, long after history has lost the last one',
+    Pair.test(async (p) => {
+      const [busy, quiet] = [
+        await p.commit(op.mkdir(ROOT_INO, 'busy')),
+        await p.commit(op.mkdir(ROOT_INO, 'quiet')),
+      ];
+      const ino = await p.file('f', 10, await p.commit(op.mkdir(busy, 'below')));
+      await p.file('f', 10, quiet);
+      await p.round();
+      await p.commit(op.write(ino, [op.inline(0, 'new')]));
+      await p.source.meta.snapshots.changeRetention({ path: '/', keepSeconds: 60, force: true });
+      await p.timers.sleep(120_000);
+      await p.file('g', 10);
+      await p.timers.sleep(120_000);
+      const listings = mock.method(p.target.meta, 'readdir');
+      assert.equal((await p.round()).comparedAll, false);
+      const listed = listings.mock.calls.map(({ arguments: [directory] }) => directory);
+      assert.deepEqual([listed.includes(busy), listed.includes(quiet)], [true, false]);
+      await p.expectEqual();
+    }),
+  );
+
+  it(
+    'compares all files if neither history nor the marks reach back to the last one',
     Pair.test(async (p) => {
       const ino = await p.file('f', 10);
+      for (let at = 0; at < DIRECTORIES_OF_FILE_MAX; at++) {
+        await p.commit(op.link(ino, await p.commit(op.mkdir(ROOT_INO, `${at}`)), 'f'));
+      }
       await p.round();
       await p.commit(op.write(ino, [op.inline(0, 'new')]));
       await p.source.meta.snapshots.changeRetention({ path: '/', keepSeconds: 60, force: true });

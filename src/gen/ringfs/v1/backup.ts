@@ -27,7 +27,7 @@ export interface BackupManifest {
   sums:
     | BackupSums
     | undefined;
-  /** the objects that have said where its blocks are */
+  /** the objects that have said where its blocks are; none if they are very many */
   indexes: string[];
   /** `time`, but later than that of every earlier backup of the directory; 0: `time` */
   orderMs: number;
@@ -97,6 +97,14 @@ export interface BackupIndex {
   replaces: string[];
   /** these blocks could not be read in these bundles */
   damaged: boolean;
+  /** in an index without bundles */
+  proof?: BackupProof | undefined;
+}
+
+/** A prune has found a good location for each block of these backups in these indexes. */
+export interface BackupProof {
+  backups: string[];
+  indexes: string[];
 }
 
 export interface Bundle {
@@ -681,7 +689,7 @@ export const BackupXattr: MessageFns<BackupXattr> = {
 };
 
 function createBaseBackupIndex(): BackupIndex {
-  return { bundles: [], replaces: [], damaged: false };
+  return { bundles: [], replaces: [], damaged: false, proof: undefined };
 }
 
 export const BackupIndex: MessageFns<BackupIndex> = {
@@ -694,6 +702,9 @@ export const BackupIndex: MessageFns<BackupIndex> = {
     }
     if (message.damaged !== false) {
       writer.uint32(24).bool(message.damaged);
+    }
+    if (message.proof !== undefined) {
+      BackupProof.encode(message.proof, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -733,6 +744,71 @@ export const BackupIndex: MessageFns<BackupIndex> = {
             }
 
             message.damaged = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.proof = BackupProof.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBackupProof(): BackupProof {
+  return { backups: [], indexes: [] };
+}
+
+export const BackupProof: MessageFns<BackupProof> = {
+  encode(message: BackupProof, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.backups) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.indexes) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupProof {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupProof();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.backups.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.indexes.push(reader.string());
             continue;
           }
         }
