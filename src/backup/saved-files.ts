@@ -1,5 +1,6 @@
 import { isDirectory } from '../base/posix.ts';
 import type { TreeEntry } from '../client/tree/entries.ts';
+import { BackupEntry } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import { NameCursor } from './name-cursor.ts';
 import type { Entry, Repository } from './repository.ts';
@@ -43,7 +44,12 @@ export class SavedFiles {
     if (this.#subdirectories === undefined) {
       this.#subdirectories = new Map();
       for await (const entry of this.#entries()) {
-        if (isDirectory(entry.attr)) this.#subdirectories.set(entry.attr.ino, entry);
+        if (!isDirectory(entry.attr)) continue;
+        // An entry has views of its whole page.
+        this.#subdirectories.set(
+          entry.attr.ino,
+          BackupEntry.decode(BackupEntry.encode(entry).finish()) as Entry,
+        );
         if (this.#subdirectories.size === RENAMABLE_MAX) break;
       }
     }

@@ -60,7 +60,8 @@ describe('a nightly backup', () => {
         await site.write('/src/a/f', 'unmarked');
         const value = { level: LEVEL.changeMarks };
         await proposeCommand(site.cluster.leader!.replica, { $case: 'raiseLevel', value });
-        await site.admin.topology();
+        // A client learns the level when it renews its session.
+        await site.cluster.timers.sleep(60_000);
         assert.deepEqual(await visited(backups, t), all);
         assert.deepEqual(await visited(backups, t), [undefined, '/src']);
       },
