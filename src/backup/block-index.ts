@@ -160,7 +160,9 @@ export class BlockIndex {
     return [...bundles.values()];
   }
 
-  /** `bundlesOf` for any number of blocks. It takes the locations that are best when it gets there. */
+  /**
+   * `bundlesOf` for any number of blocks. It takes the locations that are best when it gets there.
+   */
   bundlesWith(blocks: BlockSet): Bundles {
     const { listings } = this;
     if (blocks.size === 0) return [];
@@ -179,7 +181,9 @@ export class BlockIndex {
     );
   }
 
-  /** Stores the list in as many objects as it needs. Unless it is of damage, that is at least one. */
+  /**
+   * Stores the list in as many objects as it needs. Unless it is of damage, that is at least one.
+   */
   async write(bundles: Bundles, { damaged = false } = {}): Promise<string[]> {
     const names: string[] = [];
     const part: Bundle[] = [];

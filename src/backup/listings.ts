@@ -27,8 +27,8 @@ export interface Location {
 export const listedBytes = ({ blocks }: Bundle): number => blocks.reduce((sum, { size }) => sum + size, 0);
 
 /**
- * What indexes say, in a scratch. A **listing** is a bundle as one index has it, with a row for each
- * of its blocks. After a killed prune or a repair, several listings have one bundle.
+ * What indexes say, in a scratch. A **listing** is a bundle as one index has it, with a row for
+ * each of its blocks. After a killed prune or a repair, several listings have one bundle.
  *
  * The **number** of a block is its first row, and that of a bundle is its first listing.
  */

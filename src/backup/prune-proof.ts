@@ -107,8 +107,9 @@ async function replacingBlocks(
       await replacing.addAll((await reachOf(repository, [successor.page], signal)).blocks);
       continue;
     }
-    for (const { page } of replaced)
+    for (const { page } of replaced) {
       await replacing.addAll(await reachBeyond(repository, successor.page, page, signal));
+    }
   }
   return replacing;
 }

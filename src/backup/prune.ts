@@ -73,8 +73,9 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   const pruned = { removed: [...removed.keys()], kept: kept.length, spared };
   if (lock === undefined) {
     let bytes = 0;
-    for await (const each of index.bundlesWith(blocks))
+    for await (const each of index.bundlesWith(blocks)) {
       bytes += isSparse(each) ? listedBytes(each) : each.size;
+    }
     return { ...pruned, bytes };
   }
 

@@ -58,7 +58,9 @@ class Walk implements Reach {
   readonly #repository: Repository;
   readonly #signal: AbortSignal | undefined;
   readonly #listeners: ReachListeners;
-  /** A file may have the bytes of a page as its content, so `blocks` does not tell what was read. */
+  /**
+   * A file may have the bytes of a page as its content, so `blocks` does not tell what was read.
+   */
   readonly #pages: BlockSet;
   /** The numbers of `#pages`, in the order in which they were found. */
   readonly #queue: Words;
@@ -91,8 +93,9 @@ class Walk implements Reach {
     for (const end = this.#pages.size; this.#next < end; this.#next++) {
       const number = this.#queue.get(this.#next);
       this.blocks.numbers.add(number);
-      if (other === undefined || !other.#pages.numbers.has(number))
+      if (other === undefined || !other.#pages.numbers.has(number)) {
         await reads.start(() => this.#read(number));
+      }
     }
     await reads.finish();
   }

@@ -34,8 +34,9 @@ export class SavedFiles {
       if (attr === undefined) continue;
       let saved = await this.#byName.find(name);
       if (isDirectory(attr) && saved?.attr.ino !== attr.ino) saved = await this.#renamed(attr.ino);
-      if (saved !== undefined && (isDirectory(attr) || isSameVersion(saved.attr, attr)))
+      if (saved !== undefined && (isDirectory(attr) || isSameVersion(saved.attr, attr))) {
         found.set(entry, saved);
+      }
     }
     return found;
   }

@@ -106,8 +106,9 @@ export class MomentBaseline implements Baseline {
     const from = moment === 0 ? undefined : await unlessGone(snapshots.find(momentName(moment), signal));
     const ofMoment = from && (await MomentBaseline.since(site, from, to, signal));
     const known = ofMoment ?? ALL_CHANGED;
-    if (index === 0 || to === undefined || (ofMoment !== undefined && ofMoment.#changed !== undefined))
+    if (index === 0 || to === undefined || (ofMoment !== undefined && ofMoment.#changed !== undefined)) {
       return known;
+    }
     const unchanged: Unchanged = (directories) =>
       site.meta.versions.unchanged({ directories, from: index, to }, signal);
     return (await unchanged([])) === undefined ? known : new MarkBaseline(unchanged, known);

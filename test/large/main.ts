@@ -1,6 +1,6 @@
 /**
- * Runs the long jobs of RingFS at the sizes N and 10 N, and prints what they cost. It is not part of
- * CI. Its status is 1 if a step exceeds its memory.
+ * Runs the long jobs of RingFS at the sizes N and 10 N, and prints what they cost. It is not part
+ * of CI. Its status is 1 if a step exceeds its memory.
  *
  *     npm run test:large -- [JOB...] [--scale FACTOR]
  */

@@ -23,7 +23,9 @@ import type { HashedBlock } from '../../src/ports/block-store.ts';
 import { memoryScratch } from '../support/objects/memory-scratch.ts';
 
 export const SYNTHETIC = '/synthetic';
-/** Real bundles have four full blocks. Millions of files would take most of the time of the test. */
+/**
+ * Real bundles have four full blocks. Millions of files would take most of the time of the test.
+ */
 const BLOCKS_PER_BUNDLE = 64;
 /** The entries of each directory but the top. */
 const WIDTH = 100;
@@ -32,7 +34,9 @@ const NO_EXTENT = Extent.decode(new Uint8Array());
 
 const nameOf = (at: number): Uint8Array => Buffer.from(`${at}`.padStart(8, '0'));
 
-/** Writes real bundles and indexes, without a sync for each. Each file is a tiny block of its own. */
+/**
+ * Writes real bundles and indexes, without a sync for each. Each file is a tiny block of its own.
+ */
 class Builder {
   readonly #place: string;
   readonly #repository: Repository;

@@ -138,7 +138,9 @@ export class KeyTable {
     this.#hints[SLOT_WORDS * (hash % HINTS) + 1] = row + 1;
   }
 
-  /** Makes it the key of the running call, and returns its hash. Another length is cut or filled. */
+  /**
+   * Makes it the key of the running call, and returns its hash. Another length is cut or filled.
+   */
   #take(key: Key): number {
     const bytes = this.#keyBytes;
     this.#key.fill(0);

@@ -71,8 +71,9 @@ describe('a table in a scratch', () => {
         const number = left % 2 === 0 ? random.below(400_000) : table.get(random.below(table.size), 0);
         const rows = model.get(number) ?? [];
         assert.deepEqual(table.rowsOf(keyOf(number)), rows);
-        for (const row of rows)
+        for (const row of rows) {
           assert.deepEqual([table.keyOf(row), table.twinsOf(row)], [keyOf(number), rows]);
+        }
       }
     }
   });

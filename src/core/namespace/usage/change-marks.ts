@@ -9,8 +9,9 @@ import type { ApplyOutcome, ChangeSet, RowSource, Rows } from '../types.ts';
 import { directoryUsageKey, USAGE_STATE_KEY } from './tables.ts';
 
 /**
- * The **mark** of a directory is the log index of the last change in it or below it. It rises to the
- * root with the sums. So it tells what has changed since any index, and needs no history for that.
+ * The **mark** of a directory is the log index of the last change in it or below it. It rises to
+ * the root with the sums. So it tells what has changed since any index, and needs no history for
+ * that.
  */
 
 /** Follows each command that may complete level 7 and the row of the state. */

@@ -59,8 +59,9 @@ export class Sums {
     for (const [directory, change] of changes) {
       this.addToDirectory(directory, change, marked?.has(directory) === true ? index : undefined);
     }
-    for (const directory of marked ?? [])
+    for (const directory of marked ?? []) {
       if (!changes.has(directory)) this.addToDirectory(directory, NONE, index);
+    }
     for (const [owner, change] of owners) this.#addToOwner(owner, change);
   }
 

@@ -25,7 +25,9 @@ const unmarked = (f: NamespaceFixture, directories: number[], since: number) => 
 const inodesOf = ({ machine: { store } }: NamespaceFixture): Attr[] =>
   [...store.scanSync(tableRange(TABLE.inode))].map(([, value]) => ATTR.decode(value));
 
-/** For each directory, a text that changes with all below it, except the other names of its files. */
+/**
+ * For each directory, a text that changes with all below it, except the other names of its files.
+ */
 function subtrees(f: NamespaceFixture): Map<number, string> {
   const rows = inodesOf(f);
   const attrs = new Map(rows.map((attr) => [attr.ino, attr]));
@@ -50,8 +52,9 @@ describe('the marks of directories', () => {
       const [f, random] = [new NamespaceFixture(), seededRandom(seed)];
       for (let round = 0; round < 40; round++) {
         const [since, before] = [rollUp(f), subtrees(f)];
-        for (let left = 1 + random.below(6); left > 0; left--)
+        for (let left = 1 + random.below(6); left > 0; left--) {
           f.commit(randomCommit(random, inodesOf(f), { wholes: true }));
+        }
         const after = subtrees(f);
         for (const ino of (await unmarked(f, [...before.keys(), ...after.keys()], since))!) {
           assert.equal(after.get(ino), before.get(ino), `seed ${seed}, round ${round}`);
