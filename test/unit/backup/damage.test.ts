@@ -1,20 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
-import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { entryAt } from '../../../src/backup/browse.ts';
 import { repair } from '../../../src/backup/repair.ts';
-import { idOf, Repository } from '../../../src/backup/repository.ts';
+import { idOf } from '../../../src/backup/repository.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { BlockLost } from '../../../src/ports/block-service.ts';
 import { UnreadableObjectError } from '../../../src/ports/object-store.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
-
-async function rot({ store }: BackupSite, id: BlockId, at = 20): Promise<void> {
-  const { bundle, offset } = (await BlockIndex.load(store)).find(id)!;
-  store.objects.get(bundle.name)![offset + at]! ^= 1;
-}
 
 const blockOfFile = ({ ring }: BackupSite): BlockId => [...ring.keys()][0]!;
 
@@ -45,7 +39,7 @@ describe('damage in a place of backups', () => {
 
   test('of the head of a form hides no other block from a repair', async (backups) => {
     await backups.create();
-    await rot(backups, blockOfFile(backups), 13);
+    await backups.rot(blockOfFile(backups), 13);
     await backups.store.delete(named(backups, 'index/'));
     assert.deepEqual(await repair(backups.components(), false), {
       foundBlocks: 4,
@@ -59,7 +53,7 @@ describe('damage in a place of backups', () => {
   test('of a file leaves out all its names, wherever the restore is killed', async (backups, site) => {
     await site.commit(op.link(await site.ino('/src/a/f'), await site.ino('/src/b'), 'second'));
     const { backup } = await backups.create();
-    await rot(backups, blockOfFile(backups));
+    await backups.rot(blockOfFile(backups));
     const expected = await site.tree('/src');
     for (const path of ['/a/f', '/b/second']) expected.delete(path);
     for (let commits = 0, isKilled = true; isKilled; commits++) {
@@ -90,8 +84,8 @@ describe('damage in a place of backups', () => {
 
   test('of a page costs only its directory, until the next backup', async (backups, site) => {
     const { backup } = await backups.create();
-    const repository = await Repository.open(backups.store, backups.components().marker, undefined);
-    await rot(backups, idOf((await entryAt(repository, backup, [op.bytes('a')]))!.pages[0]!));
+    const repository = await backups.open();
+    await backups.rot(idOf((await entryAt(repository, backup, [op.bytes('a')]))!.pages[0]!));
     const damaged = new Set<string>();
     const { files } = await backups.restore(backup, '/copy', undefined, damaged);
     assert.deepEqual([files, ...damaged, await site.text('/copy/b/g')], [1, '/copy/a', '/src/b/g']);
@@ -120,7 +114,7 @@ describe('a backup of a damaged cluster', () => {
     const fetch = (id: BlockId) => Promise.reject(new BlockLost(id));
     const first = await backups.create({ fetch });
     const { backup } = await backups.create({ fetch });
-    const repository = await Repository.open(backups.store, backups.components().marker, undefined);
+    const repository = await backups.open();
     assert.deepEqual(
       [(await repository.rootOf(backup)).omitted?.paths, backup.sums!.files],
       [['/src/a/f'], 1],
