@@ -8,6 +8,7 @@ import { copyOwnedBy, needsRoot } from '../../src/client/tree/restore/own-copy.t
 import { isContentRecord } from '../../src/core/namespace/paths/content-record.ts';
 import type { Attr, Owner } from '../../src/gen/ringfs/v1/namespace.ts';
 import { copyRange, pathOfFd, seek, setTimes, setXattr, withErrno } from '../../src/io/os/file-calls.ts';
+import { nextIn } from '../../src/io/os/local-parts.ts';
 import { tolerating } from './descriptors.ts';
 
 /** The content and the attributes of one copy. Every function throws FsError. */
@@ -21,8 +22,8 @@ export async function copyContent(from: number, to: number, attr: Attr, signal?:
   const { size, allocatedBytes } = attr;
   const hasHoles = allocatedBytes < size;
   for (let offset = 0; offset < size; ) {
-    const start = hasHoles ? tolerating(['ENXIO'], () => seek(from, offset, 'data')) : offset;
-    if (start === undefined) return withErrno(() => ftruncateSync(to, size));
+    const start = hasHoles ? nextIn(from, offset, 'data') : offset;
+    if (start >= size) return withErrno(() => ftruncateSync(to, size));
     const end = hasHoles ? seek(from, start, 'hole') : size;
     const copied = copyRange(from, to, start, Math.min(end - start, COPY_STEP_BYTES));
     if (copied === 0) throw new FsError('EIO', 'the old file ends too early');
@@ -32,13 +33,17 @@ export async function copyContent(from: number, to: number, attr: Attr, signal?:
   }
 }
 
+/** Skips what is a hole in both files. */
 export function haveSameContent(first: number, second: number, size: number): boolean {
   const [a, b] = [0, 1].map(() => Buffer.allocUnsafe(Math.min(size, COMPARE_STEP_BYTES)));
   const read = (fd: number, buffer: Buffer, offset: number): Buffer => {
     const length = withErrno(() => readSync(fd, buffer, 0, buffer.length, offset));
     return buffer.subarray(0, length);
   };
+  const nextData = (offset: number): number =>
+    Math.min(nextIn(first, offset, 'data'), nextIn(second, offset, 'data'));
   for (let offset = 0; offset < size; offset += COMPARE_STEP_BYTES) {
+    if (offset > 0) offset = Math.max(offset, nextData(offset));
     if (!read(first, a!, offset).equals(read(second, b!, offset))) return false;
   }
   return true;

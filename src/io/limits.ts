@@ -87,8 +87,6 @@ export const TCP_KEEPALIVE_MS = 60_000;
 export const TCP_UNREAD_TIMEOUT_MS = 60_000;
 
 // Synced folders ----------------------------------------------------------------------------------
-/** Size of one read from a file. */
-export const FOLDER_READ_BYTES = 1 * MIB;
 /** FAT stores times in steps of two seconds, the coarsest of all file systems. */
 export const MTIME_GRANULARITY_MS = 2_000;
 /** A map is written anew if it has this many outdated lines, and more of them than others. */

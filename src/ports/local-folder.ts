@@ -1,3 +1,5 @@
+import type { Part, Parts } from '../base/parts.ts';
+
 /** The index, the trash and incomplete files are in directories of this name. */
 export const STATE_DIRECTORY = '.ringfs-sync';
 
@@ -97,15 +99,11 @@ export interface LocalFolder {
    * The content of a file. It is durable when the last part has been read. Throws LocalChanged if
    * it changes before that.
    */
-  read(path: string, expected: string): AsyncIterable<Uint8Array>;
+  read(path: string, expected: string): AsyncIterable<Part>;
   /** Up to `length` bytes of a file, in whatever state it is. The caller checks them. */
   readPart(path: string, offset: number, length: number): Promise<Uint8Array>;
   /** Stores a complete file for `path`, without a name in the folder yet. */
-  stage(
-    path: string,
-    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    attributes: EntryAttributes,
-  ): Promise<StagedFile>;
+  stage(path: string, content: Parts, attributes: EntryAttributes): Promise<StagedFile>;
   /** Gives a staged file its name. A reader sees the old file or the new one. */
   place(file: StagedFile, path: string, old: Replaced | undefined): Promise<LocalEntry>;
   discard(file: StagedFile): Promise<void>;

@@ -1,5 +1,4 @@
 import { getOrInsert } from '../base/get-or-insert.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REPLY_MAX } from '../base/limits.ts';
 import { versionOf } from '../client/files/file-info.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
 import { BLOCK_PARTS_MAX, PIECE_BYTES_MIN } from './limits.ts';
@@ -18,21 +17,17 @@ export interface SharedRange {
  * Where a version of a file has its content, in the order of the file. Short extents are left out.
  * Undefined if the file has another version.
  */
-export async function blockPartsOf(
-  file: OpenFile,
-  { version, size }: { readonly version: string; readonly size: number },
-): Promise<BlockPart[] | undefined> {
+export async function blockPartsOf(file: OpenFile, version: string): Promise<BlockPart[] | undefined> {
   const parts: BlockPart[] = [];
-  for (let first = 0; first * CHUNK_SIZE_BYTES < size; first += CHUNKS_PER_REPLY_MAX) {
-    const { attr, chunks } = await file.chunks(first, CHUNKS_PER_REPLY_MAX);
-    if (versionOf(attr) !== version) return undefined;
-    for (const { offset, length, blockId, blockOffset, packable } of chunks.flatMap((row) => row.extents)) {
-      if (parts.length === BLOCK_PARTS_MAX) return parts;
+  for await (const { extents } of file.chunks(await file.attributes())) {
+    for (const { offset, length, blockId, blockOffset, packable } of extents) {
       if (length < PIECE_BYTES_MIN || blockId.length === 0 || packable === true) continue;
       parts.push([offset, length, Buffer.from(blockId).toString('base64'), blockOffset]);
     }
+    if (parts.length >= BLOCK_PARTS_MAX) break;
   }
-  return parts;
+  // A version never comes back. So the file has had it all the time.
+  return versionOf(await file.attributes()) === version ? parts.slice(0, BLOCK_PARTS_MAX) : undefined;
 }
 
 /** The ranges that two versions have in the same blocks, in the order of the new version. */

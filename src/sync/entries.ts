@@ -22,7 +22,7 @@ export interface RemoteEntry {
 export interface SyncedEntry {
   readonly type: 'file' | 'directory' | 'symlink';
   readonly size: number;
-  /** SHA-256 of the content of a file. */
+  /** Of the content of a file, see `ContentHash`. */
   readonly hash?: string;
   readonly target?: string;
   /** Of a large file, see `encodePieces`. */

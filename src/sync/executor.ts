@@ -1,6 +1,7 @@
 import { unreachable } from '../base/assert.ts';
 import { unless } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
+import { Hole } from '../base/parts.ts';
 import { modeAfterChmod } from '../base/posix.ts';
 import { modeWithoutListAt } from '../client/files/access-list.ts';
 import type { FileInfo } from '../client/files/file-info.ts';
@@ -9,12 +10,13 @@ import type { OpenFile } from '../client/files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
 import { LocalChanged, type LocalEntry, type LocalFolder, type StagedFile } from '../ports/local-folder.ts';
 import { type BlockPart, blockPartsOf } from './blocks.ts';
+import { hashOf } from './content-hash.ts';
 import type { ExaminedEntry, RemoteEntry, SyncedEntry } from './entries.ts';
 import { reasonOfOne } from './failures.ts';
 import { copyName } from './git.ts';
 import { CONFLICT_NAMES_MAX, PIECED_FILE_BYTES_MIN } from './limits.ts';
 import type { Rows } from './pending-rows.ts';
-import { type ContentDigest, Digester, hashOf } from './pieces.ts';
+import { type ContentDigest, Digester } from './pieces.ts';
 import { modeToFill, type Step } from './plan.ts';
 import { receive } from './receiver.ts';
 import { PieceSender } from './sender.ts';
@@ -145,7 +147,9 @@ export class Executor {
     const digester = new Digester(size);
     if (size < PIECED_FILE_BYTES_MIN) {
       const parts: Uint8Array[] = [];
-      for await (const data of digester.through(local.read(path, stamp))) parts.push(data);
+      for await (const part of digester.through(local.read(path, stamp))) {
+        parts.push(part instanceof Hole ? new Uint8Array(part.length) : part);
+      }
       const info = await files.write(path, parts.length === 1 ? parts[0]! : parts, options);
       this.sentBytes += info.size;
       return { info, content: digester.result() };
@@ -164,7 +168,7 @@ export class Executor {
 
   async #blocksAt(path: string, info: FileInfo): Promise<BlockPart[] | undefined> {
     await using file = await this.#c.files.open(path);
-    return await blockPartsOf(file, info);
+    return await blockPartsOf(file, info.version);
   }
 
   async #remoteState(path: string, info: FileInfo): Promise<SyncedEntry['remote']> {

@@ -3,11 +3,11 @@ import { FsError } from '../base/errno.ts';
 import { decodeTextFile, TextFileError } from '../base/text-file.ts';
 import type { Files } from '../client/files/files.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../ports/local-folder.ts';
+import { hashOf } from './content-hash.ts';
 import { parentOf, type RemoteEntry, remoteUnchanged, type SyncedEntry } from './entries.ts';
 import { reasonOfOne, SyncRefused } from './failures.ts';
 import { IgnoreRules } from './ignore-rules.ts';
 import { IGNORE_FILE_BYTES_MAX } from './limits.ts';
-import { hashOf } from './pieces.ts';
 
 const IGNORE_FILE = '.ringfsignore';
 

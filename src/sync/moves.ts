@@ -1,4 +1,5 @@
 import { getOrInsert } from '../base/get-or-insert.ts';
+import { KnownHashes } from './content-hash.ts';
 import {
   type ExaminedEntry,
   type LocalTree,
@@ -20,20 +21,23 @@ export interface Move {
 
 /**
  * Local files whose content must be hashed before the trees are compared: they may be unchanged in
- * spite of a new stamp, or a file that was renamed.
+ * spite of a new stamp, or a file that was renamed. Each comes with the hashes that it may have.
  */
-export function filesToHash(local: LocalTree, synced: SyncedTree): string[] {
-  const sizesGone = new Set<number>();
-  for (const [path, { type, size }] of synced) {
-    if (type === 'file' && size > 0 && !local.has(path)) sizesGone.add(size);
+export function filesToHash(local: LocalTree, synced: SyncedTree): [path: string, known: KnownHashes][] {
+  const goneBySize = new Map<number, KnownHashes>();
+  for (const [path, { type, size, hash }] of synced) {
+    if (type === 'file' && size > 0 && !local.has(path))
+      getOrInsert(goneBySize, size, () => new KnownHashes()).add(hash);
   }
-  const paths: string[] = [];
+  const files: [string, KnownHashes][] = [];
   for (const [path, entry] of local) {
     if (entry.type !== 'file') continue;
-    const known = synced.get(path);
-    if (known === undefined ? sizesGone.has(entry.size) : mayBeUnchanged(entry, known)) paths.push(path);
+    const row = synced.get(path);
+    if (row !== undefined && !mayBeUnchanged(entry, row)) continue;
+    const known = row === undefined ? goneBySize.get(entry.size) : new KnownHashes().add(row.hash);
+    if (known !== undefined) files.push([path, known]);
   }
-  return paths;
+  return files;
 }
 
 const mayBeUnchanged = (entry: { size: number; stamp: string }, known: SyncedEntry): boolean =>

@@ -7,11 +7,11 @@
 import { FsError } from '../base/errno.ts';
 import { textOf } from '../client/files/file-info.ts';
 import { LocalChanged } from '../ports/local-folder.ts';
+import { hashOf } from './content-hash.ts';
 import { childOf, parentOf, upFrom } from './entries.ts';
 import type { ExecutorComponents } from './executor.ts';
 import { REF_CONFLICT } from './git.ts';
 import { PACKED_REFS_BYTES_MAX } from './limits.ts';
-import { hashOf } from './pieces.ts';
 import type { Step, Trees } from './plan.ts';
 
 type Side = 'local' | 'remote';

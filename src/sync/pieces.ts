@@ -1,19 +1,21 @@
 import { createHash } from 'node:crypto';
+import { Hole, type Part, type Parts } from '../base/parts.ts';
 import type { BlockPart } from './blocks.ts';
+import { ContentHash } from './content-hash.ts';
 import { PIECE_BYTES_MAX, PIECE_BYTES_MIN, PIECED_FILE_BYTES_MIN } from './limits.ts';
 
 /** A piece of a file, as the index stores it. */
 export interface Piece {
   readonly offset: number;
   readonly length: number;
-  /** The first 16 bytes of the SHA-256, in binary. */
+  /** The first 16 bytes of the SHA-256, in binary. `HOLE_ID` for a hole. */
   readonly id: string;
 }
 
-export type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-
 const ID_BYTES = 16;
 const ROW_BYTES = ID_BYTES + 4;
+const ROW_LENGTH_MAX = 2 ** 32 - 1;
+export const HOLE_ID = '\0'.repeat(ID_BYTES);
 
 /**
  * Fixed pseudo-random numbers, one for each byte value (a linear congruential generator with the
@@ -50,11 +52,24 @@ export function pieceLength(data: Uint8Array, length = data.length): number {
   return end;
 }
 
-/** Cuts content into pieces. A piece is valid until the next one is requested. */
-export async function* cutIntoPieces(content: Parts): AsyncGenerator<Uint8Array, void> {
+/** Cuts content into pieces. A hole ends one. A piece is valid until the next one is requested. */
+async function* cutIntoPieces(content: Parts): AsyncGenerator<Part, void> {
   const buffer = new Uint8Array(2 * PIECE_BYTES_MAX);
   let length = 0;
+  function* rest(): Generator<Uint8Array, void> {
+    for (let start = 0; start < length; ) {
+      const cut = pieceLength(buffer.subarray(start, length));
+      yield buffer.subarray(start, start + cut);
+      start += cut;
+    }
+    length = 0;
+  }
   for await (const data of content) {
+    if (data instanceof Hole) {
+      yield* rest();
+      yield data;
+      continue;
+    }
     for (let at = 0; at < data.length; ) {
       const part = data.subarray(at, at + buffer.length - length);
       buffer.set(part, length);
@@ -68,16 +83,12 @@ export async function* cutIntoPieces(content: Parts): AsyncGenerator<Uint8Array,
       }
     }
   }
-  for (let start = 0; start < length; ) {
-    const cut = pieceLength(buffer.subarray(start, length));
-    yield buffer.subarray(start, start + cut);
-    start += cut;
-  }
+  yield* rest();
 }
 
 /** What the index stores of the content of a file. */
 export interface ContentDigest {
-  /** SHA-256. */
+  /** See `ContentHash`. */
   readonly hash: string;
   /** Of a large file, see `encodePieces`. */
   readonly pieces?: string;
@@ -87,7 +98,7 @@ export interface ContentDigest {
 
 /** Hashes content while it passes through. */
 export class Digester {
-  readonly #hash = createHash('sha256');
+  readonly #hash = new ContentHash();
   readonly #pieces: Piece[] = [];
   readonly #large: boolean;
   readonly #startBytes: number | undefined;
@@ -98,37 +109,48 @@ export class Digester {
   constructor(size: number, startBytes?: number) {
     this.#large = size >= PIECED_FILE_BYTES_MIN;
     this.#startBytes = startBytes;
-    if (startBytes === 0) this.startHash = this.#hash.copy().digest('hex');
+    if (startBytes === 0) this.startHash = this.#hash.digest();
   }
 
-  #update(data: Uint8Array): void {
+  #update(data: Part): void {
     const left = (this.#startBytes ?? 0) - this.#offset;
     if (left <= 0 || left > data.length) this.#hash.update(data);
     else {
-      this.startHash = this.#hash.update(data.subarray(0, left)).copy().digest('hex');
-      this.#hash.update(data.subarray(left));
+      const isHole = data instanceof Hole;
+      this.#hash.update(isHole ? new Hole(left) : data.subarray(0, left));
+      this.startHash = this.#hash.digest();
+      this.#hash.update(isHole ? new Hole(data.length - left) : data.subarray(left));
     }
   }
 
-  async *through(content: Parts): AsyncGenerator<Uint8Array, void> {
+  async *through(content: Parts): AsyncGenerator<Part, void> {
     for await (const { data } of this.pieces(content)) yield data;
   }
 
   /** The pieces of a large file. The data of each is valid until the next one is requested. */
-  async *pieces(content: Parts): AsyncGenerator<{ readonly piece: Piece; readonly data: Uint8Array }, void> {
+  async *pieces(content: Parts): AsyncGenerator<{ readonly piece: Piece; readonly data: Part }, void> {
     for await (const data of this.#large ? cutIntoPieces(content) : content) {
       this.#update(data);
-      const id = this.#large ? pieceId(data) : '';
+      const id = !this.#large ? '' : data instanceof Hole ? HOLE_ID : pieceId(data);
       const piece = { offset: this.#offset, length: data.length, id };
-      if (this.#large) this.#pieces.push(piece);
+      if (this.#large) this.#keep(piece);
       this.#offset += data.length;
       yield { piece, data };
     }
   }
 
+  /** Holes that touch become one, and are cut so that their lengths fit into rows. */
+  #keep(piece: Piece): void {
+    const continues = piece.id === HOLE_ID && this.#pieces.at(-1)?.id === HOLE_ID;
+    const end = piece.offset + piece.length;
+    for (let { offset } = continues ? this.#pieces.pop()! : piece; offset < end; offset += ROW_LENGTH_MAX) {
+      this.#pieces.push({ offset, length: Math.min(end - offset, ROW_LENGTH_MAX), id: piece.id });
+    }
+  }
+
   /** Call it once, after the end of the content. */
   result(): ContentDigest {
-    const hash = this.#hash.digest('hex');
+    const hash = this.#hash.digest();
     return this.#large ? { hash, pieces: encodePieces(this.#pieces) } : { hash };
   }
 }
@@ -156,11 +178,4 @@ export function decodePieces(text: string): Piece[] {
     offset += length;
   }
   return pieces;
-}
-
-/** The hash that the index has of a content. */
-export async function hashOf(content: Parts): Promise<string> {
-  const hash = createHash('sha256');
-  for await (const data of content) hash.update(data);
-  return hash.digest('hex');
 }

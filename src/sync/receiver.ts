@@ -1,5 +1,6 @@
 import { firstIndexWhere } from '../base/bisect.ts';
 import { FsError } from '../base/errno.ts';
+import { Hole, type Part, type Parts } from '../base/parts.ts';
 import { versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
@@ -7,7 +8,7 @@ import type { LocalFolder, StagedFile } from '../ports/local-folder.ts';
 import { type BlockPart, blockPartsOf, type SharedRange, sharedRanges } from './blocks.ts';
 import type { RemoteEntry, SyncedEntry } from './entries.ts';
 import { PIECED_FILE_BYTES_MIN } from './limits.ts';
-import { type ContentDigest, Digester, decodePieces, type Parts, type Piece, pieceId } from './pieces.ts';
+import { type ContentDigest, Digester, decodePieces, HOLE_ID, type Piece, pieceId } from './pieces.ts';
 
 interface Components {
   readonly files: Files;
@@ -59,11 +60,11 @@ async function stageLarge(
     }
   };
   await check();
-  const blocks = await blockPartsOf(file, remote);
+  const blocks = await blockPartsOf(file, remote.version);
   const ranges = blocks && old?.blocks && sharedRanges(old.blocks, blocks);
   const staged = await stage(
     ranges === undefined || old?.pieces === undefined
-      ? file.stream(0, remote.size)
+      ? file.parts(0, remote.size)
       : assembled(file, remote.size, ranges, new OldFile(local, path, decodePieces(old.pieces))),
   );
   try {
@@ -81,17 +82,17 @@ async function* assembled(
   size: number,
   ranges: readonly SharedRange[],
   old: OldFile,
-): AsyncGenerator<Uint8Array, void> {
+): AsyncGenerator<Part, void> {
   let at = 0;
   for (const { offset, length, from } of ranges) {
-    yield* file.stream(at, offset);
+    yield* file.parts(at, offset);
     at = offset;
     for await (const data of old.read(from, from + length)) {
       at += data.length;
       yield data;
     }
   }
-  yield* file.stream(at, size);
+  yield* file.parts(at, size);
 }
 
 /** The local file that a download replaces. */
@@ -107,10 +108,14 @@ class OldFile {
   }
 
   /** Ends early at a piece that differs from the index, so no damage reaches the new file. */
-  async *read(start: number, end: number): AsyncGenerator<Uint8Array, void> {
+  async *read(start: number, end: number): AsyncGenerator<Part, void> {
     const first = firstIndexWhere(this.#pieces, ({ offset }) => offset > start) - 1;
     for (let i = first; (this.#pieces[i]?.offset ?? end) < end; i++) {
       const { offset, length, id } = this.#pieces[i]!;
+      if (id === HOLE_ID) {
+        yield new Hole(Math.min(end, offset + length) - Math.max(start, offset));
+        continue;
+      }
       const data = await this.#local.readPart(this.#path, offset, length);
       if (pieceId(data) !== id) return;
       yield data.subarray(Math.max(0, start - offset), end - offset);

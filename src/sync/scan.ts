@@ -16,7 +16,6 @@ import { BadIgnoreFile, isIgnoreFile, type Patterns, patternsIn } from './ignore
 import { IgnoreRules } from './ignore-rules.ts';
 import { DISK_CALLS_MAX, LISTINGS_MAX } from './limits.ts';
 import { filesToHash, rowsOfTornMoves } from './moves.ts';
-import { hashOf } from './pieces.ts';
 import { listRemote } from './remote-listing.ts';
 import type { Scan, ScanSources } from './scan-types.ts';
 
@@ -215,11 +214,12 @@ class Scanner {
 
   async #hash(synced: Map<string, SyncedEntry>): Promise<void> {
     const { local } = this.#sources;
-    await forEachLimited(filesToHash(this.#local, synced), DISK_CALLS_MAX, async (path) => {
+    await forEachLimited(filesToHash(this.#local, synced), DISK_CALLS_MAX, async ([path, known]) => {
       const entry = this.#local.get(path)!;
       const settled = entry.settled || local.isSettled(entry.mtimeMs);
       try {
-        this.#local.set(path, { ...entry, settled, hash: await hashOf(local.read(path, entry.stamp)) });
+        const hash = await known.hashOf(() => local.read(path, entry.stamp));
+        this.#local.set(path, { ...entry, settled, hash });
       } catch (thrown) {
         // Without a hash, an unchanged file would look changed, and cause a false conflict.
         this.#failed(path, thrown);

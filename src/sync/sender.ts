@@ -1,9 +1,10 @@
 import { FsError } from '../base/errno.ts';
+import { Hole, type Part, type Parts } from '../base/parts.ts';
 import { versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
 import type { SyncedTree } from './entries.ts';
-import { COPY_SOURCES_MAX } from './limits.ts';
+import { COPY_SOURCES_MAX, PIECE_BYTES_MIN } from './limits.ts';
 import { type Digester, decodePieces } from './pieces.ts';
 
 interface Source {
@@ -45,7 +46,7 @@ export class PieceSender {
    * Returns the number of bytes that were sent. Throws EAGAIN if a file that it copies from changes
    * meanwhile.
    */
-  async send(target: OpenFile, content: AsyncIterable<Uint8Array>, digester: Digester): Promise<number> {
+  async send(target: OpenFile, content: Parts, digester: Digester): Promise<number> {
     const transfer = new Transfer(target, (source) => this.#open(source));
     try {
       for await (const { piece, data } of digester.pieces(content)) {
@@ -80,14 +81,20 @@ class Transfer {
   readonly #sources = new Map<Source, OpenFile | undefined>();
   /** Adjacent pieces are copied together. */
   #run: CopyRun | undefined;
+  /** The size of the file, if its last part so far is a hole. */
+  #holeEnd: number | undefined;
 
   constructor(target: OpenFile, open: (source: Source) => Promise<OpenFile | undefined>) {
     this.#target = target;
     this.#open = open;
   }
 
-  async add(offset: number, data: Uint8Array, known: KnownPiece | undefined): Promise<void> {
-    if (known !== undefined && (await this.#usable(known.source))) {
+  async add(offset: number, data: Part, known: KnownPiece | undefined): Promise<void> {
+    // A copy takes a commit. That costs more than the bytes of a short piece between holes.
+    const isShort = this.#holeEnd !== undefined && data.length < PIECE_BYTES_MIN;
+    this.#holeEnd = data instanceof Hole ? offset + data.length : undefined;
+    if (data instanceof Hole) return await this.#copy();
+    if (known !== undefined && !isShort && (await this.#usable(known.source))) {
       const run = this.#run;
       if (run?.source === known.source && run.end === known.offset) run.end += data.length;
       else {
@@ -105,6 +112,7 @@ class Transfer {
   /** Checks that no source has changed since it was opened. */
   async end(): Promise<void> {
     await this.#copy();
+    if (this.#holeEnd !== undefined) await this.#target.truncate(this.#holeEnd);
     for (const [{ path, version }, file] of this.#sources) {
       if (file === undefined || versionOf(await file.attributes()) === version) continue;
       throw new FsError('EAGAIN', `${path} has changed while it was copied`);

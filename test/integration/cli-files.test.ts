@@ -3,15 +3,19 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
+  closeSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readFileSync,
   rmSync,
   statSync,
   symlinkSync,
+  truncateSync,
   unlinkSync,
   utimesSync,
   writeFileSync,
+  writeSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -217,6 +221,28 @@ describe('the commands for files', () => {
       output(...args);
     }
     assert.deepEqual(contents('v1/conf'), ['old', 'old', 'old']);
+  });
+
+  it('keep the holes of a file, and take no time for them when they compare it', () => {
+    const [source, back] = [path.join(local, 'sparse'), path.join(local, 'sparse-back')];
+    const size = 10 ** 12;
+    const writeAt = (file: string, offset: number): void => {
+      const fd = openSync(file, 'r+');
+      writeSync(fd, 'data', offset);
+      closeSync(fd);
+      utimesSync(file, 1000, 1000);
+    };
+    const unchanged = (...args: string[]): number =>
+      (JSON.parse(output(...args, '--json')) as { unchanged: number }).unchanged;
+    writeFileSync(source, 'start');
+    truncateSync(source, size);
+    writeAt(source, size / 2);
+    assert.deepEqual([unchanged('put', source, '/sparse'), unchanged('get', '/sparse', back)], [0, 0]);
+    assert.equal(statSync(back).size, size);
+    assert.ok(statSync(back).blocks < 1000);
+    assert.equal(unchanged('put', back, '/sparse'), 1);
+    writeAt(back, size / 4);
+    assert.equal(unchanged('put', back, '/sparse'), 0);
   });
 
   it('do not replace a local pipe or device by a file', () => {

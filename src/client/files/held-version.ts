@@ -4,6 +4,7 @@ import { chunkOf, chunkStart, extentsIn } from '../../core/namespace/extents.ts'
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle, OpContext } from '../../ports/file-system.ts';
 import { REPLACE_TRIES_MAX } from './limits.ts';
+import type { Span } from './sparse-stream.ts';
 import type { Tree } from './tree.ts';
 
 /** Appends change the last chunk. The one before it may still be compacted. */
@@ -88,6 +89,24 @@ export class HeldVersion {
     }
   }
 
+  /** The spans within `whole` that are no holes. Throws EAGAIN if a change has made that unknown. */
+  async *data(whole: Span): AsyncGenerator<Span, void> {
+    const { tree, ctx, ino } = this.#file;
+    for (let index = chunkOf(whole.from); chunkStart(index) < whole.to; ) {
+      const isHeld = this.#chunks.has(index);
+      const row = isHeld ? this.#chunks.get(index) : await this.#row(index);
+      index++;
+      if (!isHeld && (row === undefined || row.version > this.attr.version)) {
+        if (row === undefined)
+          index = (await tree.meta.nextChunk(ino, index, ctx.signal)) ?? chunkOf(whole.to) + 1;
+        if (!(await this.isCurrent())) throw changed();
+      }
+      for (const { offset, length } of extentsIn(row?.extents ?? [], whole.from, whole.to)) {
+        yield { from: offset, to: offset + length };
+      }
+    }
+  }
+
   /** The length of the start of the file that no change has touched since `of`. */
   async untouchedBytes(): Promise<number> {
     if (await this.isCurrent()) return this.attr.size;
@@ -108,8 +127,12 @@ export class HeldVersion {
 
   /** Undefined also for a hole, because nothing tells since when a row is missing. */
   async #untouchedRow(index: number): Promise<Chunk | undefined> {
-    const { tree, ctx, ino } = this.#file;
-    const [row] = (await tree.meta.getChunks(ino, index, 1, ctx.signal)).chunks;
+    const row = await this.#row(index);
     return row !== undefined && row.version <= this.attr.version ? row : undefined;
+  }
+
+  async #row(index: number): Promise<Chunk | undefined> {
+    const { tree, ctx, ino } = this.#file;
+    return (await tree.meta.getChunks(ino, index, 1, ctx.signal)).chunks[0];
   }
 }

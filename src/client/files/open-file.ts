@@ -1,14 +1,17 @@
 import { concatBytes, toBinary } from '../../base/bytes.ts';
 import { FsError, hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { type Part, writeParts } from '../../base/parts.ts';
 import { Pins } from '../../base/pins.ts';
 import { O_ACCMODE, O_RDONLY, O_WRONLY } from '../../base/posix.ts';
 import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
-import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { CopyFileEnd, FileHandle, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
+import { chunksOf } from '../tree/inode-rows.ts';
 import { type FileInfo, infoOf } from './file-info.ts';
 import { HeldVersion } from './held-version.ts';
 import { REPLACE_TRIES_MAX, STREAM_READ_BYTES } from './limits.ts';
+import { sparseStream } from './sparse-stream.ts';
 import type { Xattr } from './traits.ts';
 import type { Tree } from './tree.ts';
 
@@ -87,12 +90,12 @@ export class OpenFile {
   }
 
   /**
-   * The stored chunk rows in [first, first + count), with the attributes of the same moment.
+   * The stored chunk rows of the file that has these attributes. Each is as it is when it is read.
    *
    * @internal
    */
-  chunks(first: number, count: number): ReturnType<Tree['meta']['getChunks']> {
-    return this.#tree.meta.getChunks(this.#ino, first, count, this.#ctx.signal);
+  chunks(attr: Attr): AsyncGenerator<Chunk, void> {
+    return chunksOf(this.#tree.meta, attr, this.#ctx.signal);
   }
 
   /** The same as `Files.stat` gives. */
@@ -128,6 +131,23 @@ export class OpenFile {
    */
   async *stream(start: number, end: number): AsyncGenerator<Uint8Array, void> {
     if (start < end) yield* this.#pieces(this.#held ?? (await this.#presentVersion(end)), start, end);
+  }
+
+  /**
+   * `stream` that tells the holes, and takes no time for them.
+   *
+   * @internal
+   */
+  async *parts(start: number, end: number): AsyncGenerator<Part, void> {
+    if (start < end) yield* this.#parts(this.#held ?? (await this.#presentVersion(end)), start, end);
+  }
+
+  #parts(held: HeldVersion, start: number, end: number): AsyncGenerator<Part, void> {
+    const { size, allocatedBytes } = held.attr;
+    if (end > size) throw new FsError('EIO', 'the file became shorter while it was read');
+    if (allocatedBytes >= size) return this.#pieces(held, start, end);
+    const whole = { from: start, to: end };
+    return sparseStream(whole, held.data(whole), ({ from, to }) => this.#pieces(held, from, to));
   }
 
   async *#pieces(held: HeldVersion, start: number, end: number): AsyncGenerator<Uint8Array, void> {
@@ -200,15 +220,10 @@ export class OpenFile {
   async #copyHeld(source: OpenFile, held: HeldVersion): Promise<void> {
     const { size } = held.attr;
     const copied = await this.copyFrom(source, 0, size, 0);
-    let at = await held.untouchedBytes();
-    if (at === size && copied === size) return;
-    await this.truncate(at);
-    for await (const piece of source.#pieces(held, at, size)) {
-      // Holes stay holes.
-      if (piece.some((byte) => byte !== 0)) await this.write(at, piece);
-      at += piece.length;
-    }
-    await this.truncate(size);
+    const start = await held.untouchedBytes();
+    if (start === size && copied === size) return;
+    await this.truncate(start);
+    await writeParts(this, source.#parts(held, start, size), start);
   }
 
   async #copyRange(source: OpenFile, from: CopyFileEnd, to: CopyFileEnd, length: number): Promise<number> {

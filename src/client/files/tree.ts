@@ -16,6 +16,7 @@ export type TreeMeta = Pick<
   | 'getattr'
   | 'readdir'
   | 'getChunks'
+  | 'nextChunk'
   | 'getxattr'
   | 'getxattrs'
   | 'listxattr'

@@ -17,6 +17,7 @@ import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
+import type { Part, Parts } from '../../base/parts.ts';
 import { modeAfterChmod, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG } from '../../base/posix.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
@@ -145,7 +146,7 @@ export class DiskFolder implements LocalFolder {
     }
   }
 
-  async *read(relative: string, expected: string): AsyncGenerator<Uint8Array, void> {
+  async *read(relative: string, expected: string): AsyncGenerator<Part, void> {
     const { parent, absolute } = this.#check(relative, expected);
     yield* readDurably(await this.#callsIn(parent), absolute, (stats) => {
       if (stampOf(stats) !== expected) throw new LocalChanged(relative);
@@ -180,11 +181,7 @@ export class DiskFolder implements LocalFolder {
     return path.join(incoming, String(++this.#staged));
   }
 
-  async stage(
-    relative: string,
-    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    attributes: EntryAttributes,
-  ): Promise<StagedFile> {
+  async stage(relative: string, content: Parts, attributes: EntryAttributes): Promise<StagedFile> {
     const { parent } = this.#paths.entry(relative);
     const id = this.#newId(parent);
     await writeDurably(await this.#callsIn(parent), id, content, attributes);

@@ -1,9 +1,10 @@
 import { type BigIntStats, constants, fdatasync, fsync, read, rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { utimesSeconds } from '../../base/instant.ts';
+import { type Part, type Parts, writeParts } from '../../base/parts.ts';
 import type { EntryAttributes } from '../../ports/local-folder.ts';
-import { FOLDER_READ_BYTES } from '../limits.ts';
 import type { DiskCalls } from '../os/disk-calls.ts';
+import { localParts, localTarget } from '../os/local-parts.ts';
 import { unlessCode } from '../os/system-errors.ts';
 
 /** These calls wait for the device on every file system, so they use the thread pool. */
@@ -22,19 +23,12 @@ export async function* readDurably(
   disk: DiskCalls,
   file: string,
   check: (stats: BigIntStats) => void,
-): AsyncGenerator<Uint8Array, void> {
+): AsyncGenerator<Part, void> {
   const descriptor = await disk.open(file, READ | constants.O_NOFOLLOW);
   try {
     const stats = await disk.fstat(descriptor);
     check(stats);
-    for (let left = Number(stats.size); ; ) {
-      // With one byte more than is left, the last read also shows the end of the file.
-      const wanted = left < 0 ? FOLDER_READ_BYTES : Math.min(left + 1, FOLDER_READ_BYTES);
-      const { bytesRead, buffer } = await readAsync(descriptor, Buffer.allocUnsafe(wanted), 0, wanted, null);
-      if (bytesRead > 0) yield buffer.subarray(0, bytesRead);
-      left -= bytesRead;
-      if (bytesRead === 0 || (left === 0 && bytesRead < wanted)) break;
-    }
+    yield* localParts({ fd: descriptor, size: stats.size, blocks: stats.blocks });
     check(await disk.fstat(descriptor));
     // After a power failure, an emptied file would look like a change, and replace the good copy.
     await fdatasyncAsync(descriptor).catch(unlessCode(...CANNOT_SYNC));
@@ -62,12 +56,12 @@ export async function readRange(
 export async function writeDurably(
   disk: DiskCalls,
   file: string,
-  content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  content: Parts,
   { mode, mtimeMs }: EntryAttributes,
 ): Promise<void> {
   const descriptor = await disk.open(file, 'wx', 0o600);
   try {
-    for await (const data of content) await disk.write(descriptor, data);
+    await writeParts(localTarget(disk, descriptor), content);
     await disk.fchmod(descriptor, mode);
     await disk.futimes(descriptor, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
     // Otherwise, a power failure could leave an empty file, which would look like a change.

@@ -12,21 +12,28 @@ export interface DiskCalls {
   open(path: Buffer | string, flags: string | number, mode?: number): Answer<number>;
   fstat(fd: number): Answer<fs.BigIntStats>;
   fchmod(fd: number, mode: number): Answer<void>;
-  /** Writes all of `data` at the position of the descriptor. */
-  write(fd: number, data: Uint8Array): Answer<void>;
+  /** Writes all of `data`. */
+  write(fd: number, data: Uint8Array, offset: number): Answer<void>;
+  ftruncate(fd: number, size: number): Answer<void>;
   futimes(fd: number, atime: fs.TimeLike, mtime: fs.TimeLike): Answer<void>;
   close(fd: number): Answer<void>;
   rename(from: Buffer, to: Buffer): Answer<void>;
 }
 
 const fstat = promisify(fs.fstat);
+const write = promisify(fs.write);
 
 const POOLED: DiskCalls = {
   lstat: (path) => fs.promises.lstat(path).catch(() => undefined),
   open: promisify(fs.open),
   fstat: (fd) => fstat(fd, { bigint: true }),
   fchmod: promisify(fs.fchmod),
-  write: promisify(fs.writeFile),
+  async write(fd, data, offset) {
+    for (let at = 0; at < data.length; ) {
+      at += (await write(fd, data, at, data.length - at, offset + at)).bytesWritten;
+    }
+  },
+  ftruncate: promisify(fs.ftruncate),
   futimes: promisify(fs.futimes),
   close: promisify(fs.close),
   rename: fs.promises.rename,
@@ -34,6 +41,10 @@ const POOLED: DiskCalls = {
 
 /** The copy of a larger piece takes longer than its way through the thread pool. */
 const DIRECT_WRITE_BYTES_MAX = 128 * KIB;
+
+function writeSync(fd: number, data: Uint8Array, offset: number): void {
+  for (let at = 0; at < data.length; ) at += fs.writeSync(fd, data, at, data.length - at, offset + at);
+}
 
 const DIRECT: DiskCalls = {
   lstat(path) {
@@ -46,8 +57,9 @@ const DIRECT: DiskCalls = {
   open: fs.openSync,
   fstat: (fd) => fs.fstatSync(fd, { bigint: true }),
   fchmod: fs.fchmodSync,
-  write: (fd, data) =>
-    data.length > DIRECT_WRITE_BYTES_MAX ? POOLED.write(fd, data) : fs.writeFileSync(fd, data),
+  write: (fd, data, offset) =>
+    (data.length > DIRECT_WRITE_BYTES_MAX ? POOLED.write : writeSync)(fd, data, offset),
+  ftruncate: POOLED.ftruncate,
   futimes: fs.futimesSync,
   close: fs.closeSync,
   rename: fs.renameSync,

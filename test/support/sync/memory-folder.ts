@@ -1,3 +1,4 @@
+import { Hole, type Parts } from '../../../src/base/parts.ts';
 import {
   type EntryAttributes,
   type InnerDisk,
@@ -206,13 +207,10 @@ export class MemoryFolder implements LocalFolder {
     return encoder.encode(this.nodes.get(path)?.content).subarray(offset, offset + length);
   }
 
-  async stage(
-    _path: string,
-    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    attributes: EntryAttributes,
-  ): Promise<StagedFile> {
+  async stage(_path: string, content: Parts, attributes: EntryAttributes): Promise<StagedFile> {
     const parts: Uint8Array[] = [];
-    for await (const part of content) parts.push(part.slice());
+    for await (const part of content)
+      parts.push(part instanceof Hole ? new Uint8Array(part.length) : part.slice());
     const id = String(++this.#changes);
     this.#staged.set(id, { content: Buffer.concat(parts).toString(), attributes });
     return { id };

@@ -13,7 +13,7 @@ async function digest(content: Buffer, partBytes = 100_000): Promise<Required<Co
     for (let at = 0; at < content.length; at += partBytes) yield content.subarray(at, at + partBytes);
   }
   const out: Buffer[] = [];
-  for await (const data of digester.through(parts())) out.push(Buffer.from(data));
+  for await (const data of digester.through(parts())) out.push(Buffer.from(data as Uint8Array));
   assert.ok(Buffer.concat(out).equals(content));
   return digester.result() as Required<ContentDigest>;
 }

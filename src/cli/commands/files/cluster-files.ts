@@ -1,6 +1,4 @@
 import { unless } from '../../../base/errno.ts';
-import type { Ino } from '../../../base/ids.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import { ACCESS_LIST } from '../../../client/files/access-list.ts';
 import type { SourceEntry } from '../../../client/files/copy-tree.ts';
 import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
@@ -8,6 +6,7 @@ import type { FilePath, Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import type { WalkOptions } from '../../../client/files/walk-tree.ts';
+import { chunksOf } from '../../../client/tree/inode-rows.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import type { Instant } from '../../../ports/clock.ts';
@@ -40,11 +39,8 @@ export async function* treeFiles(
 
 export async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<readonly Extent[]> {
   const extents: Extent[] = [];
-  const count = Math.ceil(size / CHUNK_SIZE_BYTES);
-  for (let first = 0; first < count; first += CHUNKS_PER_REQUEST) {
-    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_PER_REQUEST);
-    extents.push(...chunks.flatMap((chunk) => chunk.extents));
-  }
+  for await (const chunk of chunksOf(client.tree, { ino, size, allocatedBytes: size }))
+    extents.push(...chunk.extents);
   return extents;
 }
 

@@ -3,10 +3,12 @@ import { chmod, lstat, mkdir, readlink, rm, stat, symlink, utimes } from 'node:f
 import { dirname } from 'node:path';
 import { reasonOf } from '../../../admin/file-session.ts';
 import { utimesSeconds } from '../../../base/instant.ts';
+import { writeParts } from '../../../base/parts.ts';
 import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import { crc32 } from '../../../content/checksum.ts';
 import { type DiskCalls, diskCallsFor } from '../../../io/os/disk-calls.ts';
+import { localTarget } from '../../../io/os/local-parts.ts';
 import { localList, passOnRights, setLocalRights } from '../../../io/os/local-rights.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
@@ -150,8 +152,9 @@ class Download implements CopyEnds<TreeFile> {
     const disk = this.#disk;
     const fd = await this.#create(part);
     try {
-      const content = this.#session.files.read(joinPath(this.#from, file.path));
-      for await (const piece of counted(content, onBytes)) await disk.write(fd, piece);
+      await using source = await this.#session.files.open(joinPath(this.#from, file.path));
+      const { size } = await source.hold();
+      await writeParts(localTarget(disk, fd), counted(source.parts(0, size), onBytes));
       const time = utimesSeconds(file.modified.getTime());
       await disk.futimes(fd, time, time);
     } finally {

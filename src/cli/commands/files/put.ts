@@ -1,13 +1,16 @@
-import { createReadStream } from 'node:fs';
-import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { lstat, open, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { Readable } from 'node:stream';
 import { reasonOf, type Session, withFiles } from '../../../admin/file-session.ts';
 import { msOfInstant } from '../../../base/instant.ts';
+import { writeParts } from '../../../base/parts.ts';
 import type { CopyEnds, SourceEntry } from '../../../client/files/copy-tree.ts';
 import { fileTypeOf } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { SMALL_FILE_BYTES_MAX } from '../../../client/files/limits.ts';
+import type { OpenFile } from '../../../client/files/open-file.ts';
 import { modeWithoutList } from '../../../core/access/copied-mode.ts';
+import { localParts } from '../../../io/os/local-parts.ts';
 import { localList } from '../../../io/os/local-rights.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../../text/cli-error.ts';
@@ -25,8 +28,6 @@ import { atPath, joinPath } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
 import { counted, followsChmod, rightsOf, sameTime, Transfer } from './transfer.ts';
 
-/** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
-const READ_BYTES = 1024 * 1024;
 /** Names of a directory that are examined together. Their subdirectories share a commit. */
 const NAMES_AT_ONCE = 64;
 const SLASH = 0x2f;
@@ -146,9 +147,9 @@ class Upload implements CopyEnds<LocalEntry> {
     }
     const local = this.#local(entry.path);
     const small = this.isSmall(entry) ? await readFile(local) : undefined;
-    const content = small ?? counted(createReadStream(local, { highWaterMark: READ_BYTES }), onBytes);
     // A file that exists keeps its rights. A new one follows the default list of its directory.
-    await this.#files.write(target, content, {
+    await this.#files.write(target, small ?? [], {
+      prepare: small === undefined ? (file) => fill(file, local, onBytes) : undefined,
       mode: modeWithoutList(mode, list),
       accessList: old === undefined ? list : undefined,
       // A write clears the set-id bits.
@@ -162,6 +163,19 @@ class Upload implements CopyEnds<LocalEntry> {
   async copyLink({ path: below }: LocalEntry): Promise<void> {
     const content = await readlink(this.#local(below), 'buffer');
     await replaceLink(this.#files, content, joinPath(this.#to, below));
+  }
+}
+
+async function fill(target: OpenFile, local: Buffer, onBytes: (count: number) => void): Promise<void> {
+  await using source = await open(local);
+  const { size, blocks } = await source.stat();
+  const parts = localParts({ fd: source.fd, size, blocks });
+  try {
+    // The stream reads the next part while this one is written.
+    await writeParts(target, counted(Readable.from(parts, { highWaterMark: 1 }), onBytes));
+  } finally {
+    // That read must end before its descriptor is closed.
+    await parts.return();
   }
 }
 

@@ -1,10 +1,13 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Session } from '../../../admin/file-session.ts';
 import { equalBytes, toHex } from '../../../base/bytes.ts';
+import { Hole } from '../../../base/parts.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { FilePath } from '../../../client/files/files.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { hashBlock } from '../../../content/block-hash.ts';
+import { isZeros } from '../../../content/zeros.ts';
+import { localParts } from '../../../io/os/local-parts.ts';
 import { extentsOf } from './cluster-files.ts';
 
 /**
@@ -37,9 +40,23 @@ export async function hasSameContent(
 
 async function areEqual(remote: OpenFile, local: FileHandle, start: number, end: number): Promise<boolean> {
   let at = start;
-  for await (const piece of remote.stream(start, end)) {
-    if (!equalBytes(piece, await bytesAt(local, at, piece.length))) return false;
-    at += piece.length;
+  for await (const part of remote.parts(start, end)) {
+    const isEqual =
+      part instanceof Hole
+        ? await hasZeros(local, at, at + part.length)
+        : equalBytes(part, await bytesAt(local, at, part.length));
+    if (!isEqual) return false;
+    at += part.length;
+  }
+  return at === end;
+}
+
+async function hasZeros(file: FileHandle, start: number, end: number): Promise<boolean> {
+  const { size, blocks } = await file.stat();
+  let at = start;
+  for await (const part of localParts({ fd: file.fd, size, blocks }, start, end)) {
+    if (!(part instanceof Hole || isZeros(part))) return false;
+    at += part.length;
   }
   return at === end;
 }

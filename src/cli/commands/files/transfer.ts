@@ -1,4 +1,5 @@
 import { reasonOf } from '../../../admin/file-session.ts';
+import { Hole, type Part } from '../../../base/parts.ts';
 import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../client/files/copy-tree.ts';
 import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import { CliError } from '../../../text/cli-error.ts';
@@ -103,14 +104,14 @@ export class Transfer {
 /** Times are the same if they agree to the millisecond, which is what both ends can store. */
 export const sameTime = (aMs: number, bMs: number): boolean => Math.abs(aMs - bMs) < 1;
 
-/** The same content. `onBytes` gets the size of each piece after it was consumed. */
+/** The same content. `onBytes` gets the size of each part of data after it was consumed. */
 export async function* counted(
-  content: AsyncIterable<Uint8Array>,
+  content: AsyncIterable<Part>,
   onBytes: (count: number) => void,
-): AsyncGenerator<Uint8Array, void> {
+): AsyncGenerator<Part, void> {
   for await (const piece of content) {
     yield piece;
-    onBytes(piece.length);
+    if (!(piece instanceof Hole)) onBytes(piece.length);
   }
 }
 

@@ -23,6 +23,7 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
   // Each request of a person builds it, and V8 is slow with properties that follow a spread.
   const checked: TreeMeta = {
     getattr: (ino, signal) => meta.getattr(ino, signal),
+    nextChunk: (ino, first, signal) => meta.nextChunk(ino, first, signal),
     besideCommits: meta.besideCommits && checkedCache(meta.besideCommits, user),
     stale() {
       const stale = meta.stale();
