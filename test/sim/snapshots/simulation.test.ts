@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { Judge } from '../../../src/core/namespace/history/judge.ts';
 import { keepingPast } from '../../../src/core/namespace/history/keeping-rows.ts';
 import type { Lifetime } from '../../../src/core/namespace/history/lifetime.ts';
-import { Scopes } from '../../../src/core/namespace/history/scopes.ts';
+import { Places } from '../../../src/core/namespace/history/places.ts';
 import { Thinning } from '../../../src/core/namespace/history/thinning.ts';
 import { NO_HISTORY } from '../../../src/core/namespace/history/totals.ts';
 import { View } from '../../../src/core/namespace/history/view.ts';
@@ -74,18 +74,14 @@ const MISTAKES: readonly (readonly [
       }),
   ],
   [
-    'the sweeper asks for the place of an inode in the present',
+    'the sweeper takes the first place of an inode for all later ones',
     'past-rows',
     'view',
     (t) => {
-      const { has } = Scopes.prototype;
-      t.mock.method(
-        Scopes.prototype,
-        'has',
-        function (this: Scopes, ...[scope, ...rest]: Parameters<typeof has>) {
-          return has.call(this, { ...scope, moment: Number.MAX_SAFE_INTEGER }, ...rest);
-        },
-      );
+      const { stayOf } = Places.prototype;
+      t.mock.method(Places.prototype, 'stayOf', async function (this: Places, ino: number, at: number) {
+        return { ...(await stayOf.call(this, ino, at)), to: Number.MAX_SAFE_INTEGER };
+      });
     },
   ],
   [

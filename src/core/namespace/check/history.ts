@@ -4,11 +4,11 @@ import { isDirectory } from '../../../base/posix.ts';
 import type { Attr, Chunk, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { endOf } from '../extents.ts';
 import { blockIdOfHoldKey, PAST_TABLES } from '../history/keys.ts';
-import { covers, type Lifetime, lifetimeOf } from '../history/lifetime.ts';
+import { covers, lifetimeOf } from '../history/lifetime.ts';
 import { momentAfter, snapshotOfMoment } from '../history/moments.ts';
 import { listSnapshots, readHistory } from '../history/read.ts';
 import { longestOf } from '../history/retention.ts';
-import { Scopes } from '../history/scopes.ts';
+import { SnapshotSearch } from '../history/snapshot-search.ts';
 import { View } from '../history/view.ts';
 import { blockKey, chunkRange, dentryRange, TABLE, tableRange } from '../keys.ts';
 import { findAttrs, knownBlocks } from '../read.ts';
@@ -26,7 +26,7 @@ export async function checkPast(ctx: CheckContext): Promise<number> {
   const { source, writer, onFinding } = ctx;
   // `checkSnapshots` reports a row that cannot be read.
   const snapshots = await listSnapshots(source).catch(() => []);
-  const scopes = new Scopes(source);
+  const search = new SnapshotSearch(source, snapshots);
   let count = 0;
   let checkedDirectory = 0;
   for (const table of PAST_TABLES) {
@@ -36,7 +36,7 @@ export async function checkPast(ctx: CheckContext): Promise<number> {
         const lifetime = lifetimeOf(key, value);
         if (table === TABLE.hold) await noteHold(ctx, key);
         if (table !== TABLE.pastInode) continue;
-        const snapshot = await firstThatHas(snapshots, scopes, lifetime);
+        const snapshot = await search.find(lifetime, false);
         const attr = ATTR.decode(value);
         if (snapshot !== undefined) await checkVersion(ctx, snapshot, attr);
         // A directory can have a version for each second, and each check reads all its old entries.
@@ -61,19 +61,6 @@ async function noteHold({ source, writer }: CheckContext, key: Uint8Array): Prom
   const row = await source.get(blockKey(id));
   const byBlock = concatBytes([Uint8Array.of(TAG.hold), id, key.subarray(1, 9)]);
   await writer.put(byBlock, u32s(row === undefined ? 0 : BLOCK.decode(row).length));
-}
-
-async function firstThatHas(
-  snapshots: readonly Snapshot[],
-  scopes: Scopes,
-  lifetime: Lifetime,
-): Promise<Snapshot | undefined> {
-  for (const snapshot of snapshots) {
-    if (covers(lifetime, snapshot.moment) && (await scopes.has(snapshot, lifetime.ino, false))) {
-      return snapshot;
-    }
-  }
-  return undefined;
 }
 
 /**

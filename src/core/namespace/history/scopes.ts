@@ -8,7 +8,8 @@ import { directoriesOf, hasUnlistedNames } from '../names.ts';
 import { findAttrs } from '../read.ts';
 import { GUARD } from '../rows.ts';
 import type { RowSource } from '../types.ts';
-import { covers, lifetimeOf } from './lifetime.ts';
+import { lifetimeOf } from './lifetime.ts';
+import { SnapshotSearch } from './snapshot-search.ts';
 import { View } from './view.ts';
 
 /** A directory at a moment. */
@@ -29,6 +30,8 @@ const OF_PATHS: ReadonlySet<number> = new Set([TABLE.endedQuota, TABLE.restored]
 export class Scopes {
   readonly #source: RowSource;
   readonly #places = new LruMap<string, boolean>(PLACES_MAX);
+  /** The catalog makes a new list after each change, and after a purge. */
+  readonly #searches = new WeakMap<readonly Scope[], SnapshotSearch<Scope>>();
 
   constructor(source: RowSource) {
     this.#source = source;
@@ -61,11 +64,9 @@ export class Scopes {
     const lifetime = lifetimeOf(key, value);
     // The guard of a directory also closes the snapshots of what is below it.
     const isForAll = key[0] === TABLE.guard ? GUARD.decode(value).directory : OF_PATHS.has(key[0]!);
-    for (const snapshot of snapshots) {
-      if (!covers(lifetime, snapshot.moment)) continue;
-      if (isForAll || (await this.has(snapshot, lifetime.ino, true))) return true;
-    }
-    return false;
+    const search = this.#searches.get(snapshots) ?? new SnapshotSearch(this.#source, snapshots);
+    this.#searches.set(snapshots, search);
+    return isForAll ? search.covers(lifetime) : (await search.find(lifetime, true)) !== undefined;
   }
 
   async #attrAt({ moment }: Scope, ino: number): Promise<Attr | undefined> {

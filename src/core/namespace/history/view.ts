@@ -37,7 +37,23 @@ export class View implements RowSource {
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return await this.#rowAt(key, await this.#source.get(key));
+    return (await this.lasting(key)).value;
+  }
+
+  /** `get`, with the last moment so far that has the same answer. */
+  async lasting(
+    key: Uint8Array,
+  ): Promise<{ readonly value: Uint8Array | undefined; readonly until: number }> {
+    const live = await this.#source.get(key);
+    const liveFrom = live === undefined ? Number.POSITIVE_INFINITY : bornOfBytes(key, live);
+    if (liveFrom < this.#moment) return { value: live, until: Number.POSITIVE_INFINITY };
+    for await (const [copy, value] of this.#source.scan({ ...this.#laterCopies(key), limit: 1 })) {
+      const born = bornOfBytes(key, value);
+      return born < this.#moment
+        ? { value, until: Math.min(diedOfCopyKey(copy), liveFrom) }
+        : { value: undefined, until: Math.min(born, liveFrom) };
+    }
+    return { value: undefined, until: liveFrom };
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
@@ -99,13 +115,6 @@ export class View implements RowSource {
 
   #isOld(liveKey: Uint8Array, value: Uint8Array): boolean {
     return bornOfBytes(liveKey, value) < this.#moment;
-  }
-
-  async #rowAt(key: Uint8Array, live: Uint8Array | undefined): Promise<Uint8Array | undefined> {
-    if (live !== undefined && this.#isOld(key, live)) return live;
-    const range = { ...this.#laterCopies(key), limit: 1 };
-    for await (const [, value] of this.#source.scan(range)) if (this.#isOld(key, value)) return value;
-    return undefined;
   }
 
   /**
