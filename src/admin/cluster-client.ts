@@ -4,12 +4,13 @@ import type {
   ChangeMembersReply,
   ChangeMembersRequest,
   ClientState,
+  Clients,
   ClientsRequest,
   Links,
   LinksRequest,
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
-import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
+import type { ClientList, ClientRights, Shelves } from '../gen/ringfs/v1/namespace.ts';
 import {
   CallDenied,
   CallUnknown,
@@ -231,17 +232,41 @@ function membersOf(leader: ServerStatus): Member[] {
   });
 }
 
+async function askForPart(
+  cluster: ClusterClient,
+  change: ClientsRequest['change'],
+  part: Pick<ClientsRequest, 'only' | 'after' | 'known'>,
+): Promise<Clients> {
+  const request = { change, checksPermissions: true, ...part };
+  return (await askLeader(cluster, 'manageClients', request, { hint: 'see: ringfs client list' })).value;
+}
+
 /**
- * Makes a change if `change` is given, and lists the clients with keys of their own. Throws
- * CliError.
+ * Makes a change if `change` is given, and lists the clients with keys of their own. With `name`,
+ * the list may lack all others. Throws CliError.
  */
 export async function askForClients(
   cluster: ClusterClient,
   change: ClientsRequest['change'],
+  name?: string,
 ): Promise<readonly ClientState[]> {
-  const request = { change, checksPermissions: true };
-  return (await askLeader(cluster, 'manageClients', request, { hint: 'see: ringfs client list' })).value
-    .clients;
+  const pages = [await askForPart(cluster, change, name === undefined ? { after: '' } : { only: name })];
+  for (let { next } = pages[0]!; next !== undefined; { next } = pages.at(-1)!) {
+    cluster.progressed();
+    pages.push(await askForPart(cluster, undefined, { after: next }));
+  }
+  return pages.flatMap(({ clients }) => clients);
+}
+
+/** The clients that a copy with the shelves `known` lacks, or some of them. Throws CliError. */
+export async function askForChangedClients(
+  cluster: ClusterClient,
+  known: Shelves | undefined,
+): Promise<ClientList> {
+  const { clients, shelves } = await askForPart(cluster, undefined, {
+    known: known ?? { versions: [], count: 0 },
+  });
+  return { clients: clients.flatMap(({ rights }) => rights ?? []), version: 0, shelves };
 }
 
 /** The rights of all clients with keys of their own. Throws CliError. */
@@ -257,7 +282,7 @@ export function changeRights(
 ): Promise<readonly ClientState[]> {
   const client = { name: seen.name, keyId: '', added: seen.added };
   const value = { seen: { ...client, ...grantOf(seen) }, wanted: { ...client, ...grantOf(wanted) } };
-  return askForClients(cluster, { $case, value });
+  return askForClients(cluster, { $case, value }, seen.name);
 }
 
 export const find = (members: readonly Member[], id: string): Member | undefined =>

@@ -188,8 +188,10 @@ export const VIRTUAL_NODES_OF_ALL_MAX = BLOCK_NODES_MAX * VIRTUAL_NODES_DEFAULT;
 export const REPLICAS_DEFAULT = 3;
 
 // Clients with keys of their own ------------------------------------------------------------------
-/** All of them are in one row, and every server has the whole list. */
-export const CLIENTS_MAX = 1_000;
+/** Every server and every gateway with logins has the whole list in memory. */
+export const CLIENTS_MAX = 50_000;
+/** The limit below level 7. */
+export const CLIENTS_IN_ONE_ROW_MAX = 1_000;
 
 // Namespace rows ----------------------------------------------------------------------------------
 /**

@@ -3,7 +3,7 @@ import { type Account, type Grant, isSameGrant, withAccount } from '../core/acce
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../ports/clock.ts';
 import type { Logger } from '../ports/logger.ts';
-import { GROUPS_INTERVAL_MS } from './limits.ts';
+import { GROUPS_INTERVAL_MS, GROUPS_PEOPLE_PER_ROUND_MAX } from './limits.ts';
 
 interface GroupKeeperComponents {
   readonly timers: Timers;
@@ -35,6 +35,8 @@ export class GroupKeeper {
   readonly #id: string;
   /** By the name of the client. */
   #looks = new Map<string, Look>();
+  /** The position of the first person of the next round. */
+  #next = 0;
 
   /** `id` names this server or gateway. */
   constructor(components: GroupKeeperComponents, id: string) {
@@ -57,10 +59,14 @@ export class GroupKeeper {
   /** Rejects if the cluster or the user database does not answer. */
   async round(): Promise<void> {
     const people = (await this.#c.clients()).filter(({ account }) => account !== undefined);
-    const accounts = await this.#c.accountsOf(people.flatMap(({ account }) => account ?? []));
+    // The next round goes on behind these people, also if this one fails.
+    const first = this.#next < people.length ? this.#next : 0;
+    this.#next = first + GROUPS_PEOPLE_PER_ROUND_MAX;
+    const due = people.slice(first, this.#next);
+    const accounts = await this.#c.accountsOf(due.flatMap(({ account }) => account ?? []));
     const names = new Set(people.map(({ name }) => name));
     this.#looks = new Map([...this.#looks].filter(([name]) => names.has(name)));
-    for (const person of people) {
+    for (const person of due) {
       const account = accounts.get(person.account!);
       if (account !== undefined) await this.#follow(person, account);
     }

@@ -27,5 +27,7 @@ export const TOKEN_CLIENTS_TIMEOUT_MS = 3_000;
 export const ACCOUNT_AGE_MS = 5_000;
 /** Interval at which a server or a gateway compares the stored groups with its user database. */
 export const GROUPS_INTERVAL_MS = 10_000;
+/** People that one round asks the user database for. They are arguments of one getent(1). */
+export const GROUPS_PEOPLE_PER_ROUND_MAX = 1_000;
 /** Interval of looks at the certificate files. */
 export const HTTP_CERTIFICATE_CHECK_MS = 5_000;

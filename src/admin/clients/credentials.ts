@@ -37,7 +37,7 @@ export const named = (clients: readonly ClientState[], name: string): Client | u
 
 /** Throws CliError. */
 export async function existingClient(name: string, flags: ClusterFlags): Promise<Client> {
-  const client = named(await change(flags, undefined), name);
+  const client = named(await change(flags, undefined, name), name);
   if (client !== undefined) return client;
   throw new CliError(
     `there is no client ${name}`,
@@ -80,7 +80,10 @@ export async function changeCredential(
   wanted: NonNullable<ChangeCredentials['change']>,
   flags: ClusterFlags,
 ): Promise<Client> {
-  const client = named(await change(flags, { $case: 'credentials', value: { name, change: wanted } }), name);
+  const client = named(
+    await change(flags, { $case: 'credentials', value: { name, change: wanted } }, name),
+    name,
+  );
   if (client === undefined) throw new CliError(`${name} was revoked meanwhile`, 'see: ringfs client list');
   const isAdded = wanted.$case === 'add';
   if (holds(client.rights, isAdded ? wanted.value.keyId : wanted.value) === isAdded) return client;
@@ -167,7 +170,7 @@ export async function addClientKey(name: string, flags: ClientFlags): Promise<st
 
 /** Like `addClientKey`, for a credential that is made already. */
 export async function admitClient(name: string, credential: Credential, flags: ClientFlags): Promise<void> {
-  const earlier = named(await change(flags, undefined), name);
+  const earlier = named(await change(flags, undefined, name), name);
   const before = earlier?.rights;
   const wanted = await grantFor(name, before, flags);
   if (earlier !== undefined) await warnOfEnd(earlier, flags);
@@ -179,7 +182,7 @@ export async function admitClient(name: string, credential: Credential, flags: C
     added: undefined,
     credentials: { all: [credential] },
   };
-  const granted = named(await change(flags, { $case: 'add', value }), name)?.rights;
+  const granted = named(await change(flags, { $case: 'add', value }, name), name)?.rights;
   warn(rightsNotice(name, { before, granted }));
   if (wanted.rootSquash === true && before?.rootSquash !== true) {
     warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
@@ -192,4 +195,5 @@ export async function admitClient(name: string, credential: Credential, flags: C
 export const change = (
   flags: ClusterFlags,
   wanted: ClientsRequest['change'],
-): Promise<readonly ClientState[]> => askForClients(clientOf(flags), wanted);
+  name?: string,
+): Promise<readonly ClientState[]> => askForClients(clientOf(flags), wanted, name);

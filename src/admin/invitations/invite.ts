@@ -7,7 +7,7 @@ import { type GuestPass, invitationIdOf, issuePass, sealFor } from '../../io/tls
 import { formatInvitation, type InvitationKind } from '../../io/tls/invitation.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { askLeader, type ClusterClient, listRights } from '../cluster-client.ts';
+import { askForClients, askLeader, type ClusterClient } from '../cluster-client.ts';
 
 export const LIFE_MS_DEFAULT: number = 24 * 3_600_000;
 /** Each address lengthens the text. One that answers is enough, because it names the leader. */
@@ -96,7 +96,7 @@ export async function invite(
 }
 
 async function refuseTakenName(cluster: ClusterClient, name: string): Promise<void> {
-  if (!(await listRights(cluster)).some((rights) => rights.name === name)) return;
+  if (!(await askForClients(cluster, undefined, name)).some(({ rights }) => rights?.name === name)) return;
   throw new CliError(
     `the cluster has a client ${name} already`,
     `choose another name; or for a further key of that client, run: ringfs invite client ${name}`,

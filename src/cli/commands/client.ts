@@ -51,7 +51,7 @@ export async function runClientSet(name: string, flags: SetFlags): Promise<void>
 export async function runClientRevoke(name: string, flags: RevokeFlags): Promise<void> {
   if (flags.only !== undefined) return await revokeOne(name, flags.only, flags);
   if (flags.dryRun === true) {
-    const own = (await change(flags, undefined)).filter(({ rights }) => rights?.name === name);
+    const own = (await change(flags, undefined, name)).filter(({ rights }) => rights?.name === name);
     if (own.length === 0) throw new CliError(`there is no client ${name}`, 'see: ringfs client list');
     return print(flags, own, `would revoke ${name}`);
   }
@@ -78,12 +78,12 @@ export async function runClientResume(names: readonly string[], flags: ResumeFla
   if (all === names.length > 0) {
     throw usageError('name the clients, or give --all', 'see: ringfs client list');
   }
-  let clients = await change(flags, undefined);
+  const clients = await change(flags, undefined);
   const unknown = names.find((name) => !clients.some(({ rights }) => rights?.name === name));
   if (unknown !== undefined) throw new CliError(`there is no client ${unknown}`, 'see: ringfs client list');
   const resumed = suspendedAmong(clients).filter((name) => all || names.includes(name));
-  for (const name of resumed) clients = await change(flags, { $case: 'resume', value: name });
-  print(flags, clients, `resumed: ${resumed.join(', ') || 'none'}`);
+  for (const name of resumed) await change(flags, { $case: 'resume', value: name }, name);
+  print(flags, await change(flags, undefined), `resumed: ${resumed.join(', ') || 'none'}`);
 }
 
 const suspendedAmong = (clients: readonly ClientState[]): string[] =>

@@ -31,7 +31,9 @@ export async function runInviteClient(name: string | undefined, flags: InviteCli
     );
   }
   const joins =
-    name === undefined ? undefined : named(await askForClients(clientOf(flags), undefined), name)?.rights;
+    name === undefined
+      ? undefined
+      : named(await askForClients(clientOf(flags), undefined, name), name)?.rights;
   const rights = await grantFor(name, joins, flags);
   if (joins !== undefined) checkJoin(joins, rights);
   await create({ kind: 'client', name, joins, rights }, flags);

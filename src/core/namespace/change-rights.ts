@@ -1,6 +1,7 @@
 import type { ChangeRights, ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { grantOf, isSameGrant, withGroupsOf } from '../access/grant.ts';
-import { clientsOf, setClient } from './clients.ts';
+import { clientNamed } from './client-shelves.ts';
+import { setClient } from './clients.ts';
 import { revokeLinksOf } from './links.ts';
 import { done, refused } from './outcome.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
@@ -12,7 +13,7 @@ import type { ApplyOutcome, Rows } from './types.ts';
 export function changeRights(rows: Rows, index: number, command: ChangeRights): ApplyOutcome {
   const { seen: before, wanted: after, isManual } = command;
   if (before === undefined || after === undefined) return refused(index, 'EINVAL', 'incomplete');
-  const client = clientsOf(rows).find(({ name }) => name === before.name);
+  const client = clientNamed(rows, before.name);
   if (client === undefined) return refused(index, 'ENOENT', `there is no client ${before.name}`);
   const [seen, wanted] = isManual === true ? rebased(before, after, client) : [before, after];
   if (isSameGrant(client, wanted)) return done(index, 0, true);

@@ -1,5 +1,5 @@
 import { isServerId } from '../../base/address.ts';
-import { CLIENTS_MAX } from '../../base/limits.ts';
+import { CLIENTS_IN_ONE_ROW_MAX, CLIENTS_MAX } from '../../base/limits.ts';
 import type {
   ChangeCredentials,
   ClientList,
@@ -10,17 +10,15 @@ import type {
   SetClient,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { belowPermissions, type Grant } from '../access/grant.ts';
+import { clientNamed, clientsAmong, countClients, storeClient } from './client-shelves.ts';
 import { CREDENTIALS_MAX, credentialsOf, freeLabel, holds, withCredentials } from './credentials.ts';
-import { CLIENTS_KEY, CLUSTER_KEY } from './keys.ts';
+import { CLUSTER_KEY } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
-import { CLIENTS, CLUSTER } from './rows.ts';
+import { CLUSTER } from './rows.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 
-/**
- * Clients with keys of their own, in one row. They are few and change rarely, and every server
- * keeps the whole list.
- */
+/** The commands for clients with keys of their own. */
 
 const KEY_ID = /^[0-9a-f]{32}$/;
 
@@ -46,9 +44,13 @@ export function setClient(rows: Rows, index: number, { client: asked }: SetClien
   const drops = wanted?.credentials !== undefined && levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.people;
   const client = drops ? { ...wanted, credentials: undefined } : wanted;
   if (client === undefined || !isClient(client)) return refused(index, 'EINVAL', 'invalid client');
-  const others = withoutClient(rows, client.name);
-  if (others.length >= CLIENTS_MAX) return refused(index, 'ENOSPC', `there are ${CLIENTS_MAX} clients`);
-  return write(rows, index, [...others, client]);
+  const isNew = clientNamed(rows, client.name) === undefined;
+  const full = isNew
+    ? clientsRefusal(clientsAmong(rows, []), levelOf(rows.read(CLUSTER_KEY, CLUSTER)))
+    : undefined;
+  if (full !== undefined) return refused(index, 'ENOSPC', full);
+  storeClient(rows, index, client.name, client);
+  return done(index);
 }
 
 /** Adds or ends one credential. Repeating a change does nothing. */
@@ -58,7 +60,7 @@ export function changeCredentials(
   { name, change }: ChangeCredentials,
 ): ApplyOutcome {
   if (change === undefined) return refused(index, 'EINVAL', 'incomplete');
-  const client = clientsOf(rows).find((each) => each.name === name);
+  const client = clientNamed(rows, name);
   if (change.$case === 'add') {
     if (client === undefined) return refused(index, 'ENOENT', `there is no client ${name}`);
     return addCredential(rows, index, client, change.value);
@@ -90,9 +92,9 @@ export function addCredential(
 
 /** Removing a client again changes nothing. */
 export function removeClient(rows: Rows, index: number, { name }: RemoveClient): ApplyOutcome {
-  const others = withoutClient(rows, name);
-  if (others.length === clientsOf(rows).length) return done(index, 0, true);
-  return write(rows, index, others);
+  if (clientNamed(rows, name) === undefined) return done(index, 0, true);
+  storeClient(rows, index, name, undefined);
+  return done(index);
 }
 
 /** See `moveSetting`. Undefined: `from` is not the directory of this client. */
@@ -101,29 +103,15 @@ export function moveClient(
   index: number,
   { name, from, to, path }: MoveSetting,
 ): ApplyOutcome | undefined {
-  const client = clientsOf(rows).find((each) => each.name === name && each.subtree?.ino === from);
-  return client && setClient(rows, index, { client: { ...client, subtree: { ino: to, path } } });
+  const client = clientNamed(rows, name);
+  if (client?.subtree?.ino !== from) return undefined;
+  return setClient(rows, index, { client: { ...client, subtree: { ino: to, path } } });
 }
 
-/** The list after a recovery at `index`. The lost history may have revoked any client. */
-export function suspendedList({ clients }: Pick<ClientList, 'clients'>, index: number): ClientList {
-  return { clients: clients.map((client) => ({ ...client, suspended: true })), version: index };
-}
-
-export function suspendClients(rows: Rows, index: number): void {
-  const list = rows.read(CLIENTS_KEY, CLIENTS);
-  if (list !== undefined) rows.write(CLIENTS_KEY, CLIENTS, suspendedList(list, index));
-}
-
-export const clientsOf = (rows: Rows): readonly ClientRights[] =>
-  rows.read(CLIENTS_KEY, CLIENTS)?.clients ?? [];
-
-const withoutClient = (rows: Rows, name: string): readonly ClientRights[] =>
-  clientsOf(rows).filter((client) => client.name !== name);
-
-function write(rows: Rows, index: number, clients: readonly ClientRights[]): ApplyOutcome {
-  const sorted = [...clients].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const list: ClientList = { clients: sorted, version: index };
-  rows.write(CLIENTS_KEY, CLIENTS, list);
-  return done(index);
+/** Why a cluster at this level takes no further client. Undefined if it does. */
+export function clientsRefusal(list: ClientList, level: number): string | undefined {
+  const max = level < LEVEL.shelves ? CLIENTS_IN_ONE_ROW_MAX : CLIENTS_MAX;
+  if (countClients(list) < max) return undefined;
+  const more = max < CLIENTS_MAX ? `, and ${CLIENTS_MAX} after: ringfs cluster upgrade` : '';
+  return `a cluster can have at most ${max} clients with keys${more}`;
 }

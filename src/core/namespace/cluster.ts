@@ -12,7 +12,7 @@ import type {
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { VOTERS_GOALS } from '../voters/plan.ts';
-import { suspendClients } from './clients.ts';
+import { suspendClients } from './client-shelves.ts';
 import { skipInos, takeIno } from './counters.ts';
 import { setRetention } from './history/retention.ts';
 import { dropSpentKeys, revokeInvitations } from './invitations.ts';

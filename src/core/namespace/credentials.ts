@@ -2,7 +2,7 @@ import type { ClientRights, Credential } from '../../gen/ringfs/v1/namespace.ts'
 
 /** The keys and tokens of a client. All of them have its rights. */
 
-/** With CLIENTS_MAX, this keeps the row of the clients below 2 MiB. */
+/** This keeps the credentials in a row of the clients below 2 MiB. */
 export const CREDENTIALS_MAX = 16;
 /** Leaves room for a number within the 63 characters of a label. */
 const LABEL_STEM_MAX = 60;

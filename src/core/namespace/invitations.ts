@@ -1,15 +1,15 @@
 import { isServerId } from '../../base/address.ts';
-import { CLIENTS_MAX } from '../../base/limits.ts';
 import type {
   ChangeInvitations,
-  ClientRights,
+  ClientList,
   Invitation,
   InvitationUse,
   Redemption,
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { grantOf } from '../access/grant.ts';
-import { addCredential, clientsOf, setClient, storable } from './clients.ts';
+import { clientNamed, clientsAmong } from './client-shelves.ts';
+import { addCredential, clientsRefusal, setClient, storable } from './clients.ts';
 import { CREDENTIALS_MAX, credentialsOf, holds } from './credentials.ts';
 import { CLUSTER_KEY, INVITATIONS_KEY } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
@@ -54,16 +54,17 @@ export type Verdict =
   | 'tooManyKeys'
   | 'tooManyClients';
 
+/** `list` must have the client with the name of the use, if there is one. */
 export function verdictOn(
   invitation: Invitation,
   { name, claimHash }: InvitationUse,
-  clients: readonly ClientRights[],
+  { list, level }: { readonly list: ClientList; readonly level: number },
   nowSec: number,
 ): Verdict {
   const state = stateOf(invitation, nowSec);
   const earlier = invitation.uses.find((use) => use.claimHash === claimHash);
   const isClient = invitation.client !== undefined;
-  const namesake = clients.find((client) => client.name === name);
+  const namesake = list.clients.find((client) => client.name === name);
   if (state === 'revoked') return state;
   if (earlier !== undefined && nowSec < invitation.expiresSec + KEPT_SEC) {
     if (earlier.name !== name) return 'renamed';
@@ -76,7 +77,7 @@ export function verdictOn(
     return credentialsOf(namesake).length >= CREDENTIALS_MAX ? 'tooManyKeys' : 'first';
   }
   if (isClient && namesake !== undefined) return 'nameTaken';
-  return isClient && clients.length >= CLIENTS_MAX ? 'tooManyClients' : 'first';
+  return isClient && clientsRefusal(list, level) !== undefined ? 'tooManyClients' : 'first';
 }
 
 export function changeInvitations(
@@ -174,13 +175,14 @@ function redeem(rows: Rows, index: number, { id, use, label = 'key' }: Redemptio
   }
   const invitation = listOf(rows).find((each) => each.id === id);
   if (invitation === undefined) return refused(index, 'ENOENT', `there is no invitation ${id}`);
-  const verdict = verdictOn(invitation, use, clientsOf(rows), time.sec);
+  const clients = { list: clientsAmong(rows, [use.name]), level: levelOf(rows.read(CLUSTER_KEY, CLUSTER)) };
+  const verdict = verdictOn(invitation, use, clients, time.sec);
   if (verdict === 'repeated') return done(index, 0, true);
   if (verdict !== 'first') return refused(index, 'EACCES', verdict);
   replace(rows, { ...invitation, uses: [...invitation.uses, use] });
   if (invitation.client === undefined) return done(index);
   const key = { keyId: use.claimHash, label, isToken: false, added: time };
-  const joined = clientsOf(rows).find(({ name }) => name === use.name);
+  const joined = clientNamed(rows, use.name);
   if (joined !== undefined) return addCredential(rows, index, joined, key);
   const client = { name: use.name, keyId: use.claimHash, ...grantOf(invitation.client), added: time };
   return setClient(rows, index, { client: { ...client, credentials: { all: [key] } } });

@@ -51,6 +51,8 @@ export const LEVEL = {
   sealedPieces: 7,
   /** The same level: the leader leases the names of snapshots. */
   leasedNames: 7,
+  /** The same level: the clients are spread over many rows, so a cluster can have more of them. */
+  shelves: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -1,6 +1,6 @@
 import { DAY } from '../../base/duration.ts';
 import type { ChangeLinks, ClientRights, SharedLink } from '../../gen/ringfs/v1/namespace.ts';
-import { clientsOf } from './clients.ts';
+import { clientsAmong } from './client-shelves.ts';
 import { holds } from './credentials.ts';
 import { LINKS_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
@@ -33,7 +33,12 @@ export function openLinks(
 /** Adding or revoking a link again changes nothing. */
 export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: ChangeLinks): ApplyOutcome {
   const revoked = new Set(revoke);
-  const links = openLinks(rows.read(LINKS_KEY, LINKS)?.links ?? [], clientsOf(rows), nowSec)
+  const stored = rows.read(LINKS_KEY, LINKS)?.links ?? [];
+  const { clients } = clientsAmong(
+    rows,
+    [...stored, ...(add ? [add] : [])].map(({ maker }) => maker),
+  );
+  const links = openLinks(stored, clients, nowSec)
     .map(({ link }) => link)
     .filter(({ id }) => !revoked.has(id));
   if (add !== undefined && !links.some(({ id }) => id === add.id)) {
@@ -41,7 +46,7 @@ export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: 
     if (!LINK_ID.test(id) || path.length > LINK_PATH_BYTES_MAX || expiresSec > nowSec + LINK_LIFE_SEC_MAX) {
       return refused(index, 'EINVAL', 'invalid link');
     }
-    const maker = openLinks([add], clientsOf(rows), nowSec)[0]?.maker;
+    const maker = openLinks([add], clients, nowSec)[0]?.maker;
     if (maker === undefined || maker.readOnly) return refused(index, 'EACCES', 'this token may make no link');
     if (links.filter((link) => link.maker === maker.name).length >= LINKS_PER_MAKER_MAX) {
       return refused(index, 'ENOSPC', `${maker.name} has ${LINKS_PER_MAKER_MAX} links; revoke one first`);

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { isDirectory } from '../../base/posix.ts';
 import type { DirEntry, FileStart } from '../../gen/ringfs/v1/meta.ts';
-import type { Attr, BlockNodeInfo, Chunk, ClientList } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, BlockNodeInfo, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type {
   BlockNodeRow,
   ClusterRow,
@@ -16,7 +16,6 @@ import type {
 import { hasOwnAddress } from './cluster-copies.ts';
 import {
   blockKey,
-  CLIENTS_KEY,
   CLUSTER_KEY,
   COUNTERS_KEY,
   chunkKey,
@@ -37,7 +36,6 @@ import {
   BLOCK,
   BLOCK_NODE,
   CHUNK,
-  CLIENTS,
   CLUSTER,
   COUNTERS,
   DENTRY,
@@ -332,12 +330,6 @@ export async function listBlockNodes(source: RowSource): Promise<RegistryRow[]> 
     out.push({ ...row, node: hasOwnAddress(row, cluster) ? node : { ...node, address: '' } });
   }
   return out;
-}
-
-/** The clients with keys of their own. */
-export async function readClients(source: RowSource): Promise<ClientList> {
-  const bytes = await source.get(CLIENTS_KEY);
-  return bytes === undefined ? { clients: [], version: 0 } : CLIENTS.decode(bytes);
 }
 
 /**

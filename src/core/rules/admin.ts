@@ -133,6 +133,10 @@ const changeRights: Rule<ChangeRights> = message({
 
 export const clientsRequest: Rule<ClientsRequest> = message({
   checksPermissions: free,
+  // The leader only compares these three with what it has.
+  only: free,
+  after: free,
+  known: free,
   change: optional(
     oneOf<NonNullable<ClientsRequest['change']>>({
       add: clientRights,

@@ -1,29 +1,10 @@
 import type { ErrnoName } from '../../base/errno.ts';
-import type { ClientList, ClientRights, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
-import { holds } from '../namespace/credentials.ts';
+import type { ClientRights, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { hasSubject } from '../namespace/operations.ts';
 import { accessRefusal, BLOCK_ACCESS, type BlockBody, type Principal } from './access.ts';
+import type { ClientTable } from './client-table.ts';
 
 /** What a client with a key of its own may do. Servers and administrators have no such limits. */
-
-/** The clients that a server knows, for look-ups. */
-export class ClientTable {
-  readonly list: ClientList;
-  readonly #byName: ReadonlyMap<string, ClientRights>;
-
-  constructor(list: ClientList) {
-    this.list = list;
-    this.#byName = new Map(list.clients.map((client) => [client.name, client]));
-  }
-
-  /** Undefined: the client was never added, was revoked or is suspended, or this key has ended. */
-  rightsOf({ name, keyId }: Principal): ClientRights | undefined {
-    const rights = this.#byName.get(name);
-    return rights !== undefined && holds(rights, keyId) && rights.suspended !== true ? rights : undefined;
-  }
-}
-
-export const NO_CLIENTS = new ClientTable({ clients: [], version: 0 });
 
 /**
  * Why `principal` may not send this request to a block node; undefined if it may. `clients` is

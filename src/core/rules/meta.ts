@@ -269,6 +269,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     refusedPuts: free,
     lackingBytes: free,
     clientsVersion: optional(logIndex),
+    // The leader reads one number for each shelf, and only compares it.
+    clientShelves: free,
     registry: free,
     known,
     holdsBlocks: free,

@@ -3,9 +3,8 @@ import type { Ino } from '../../base/ids.ts';
 import { identityOfClient } from '../../core/access/person.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import type { Principal } from '../../core/rules/access.ts';
-import { ClientTable, NO_CLIENTS } from '../../core/rules/client-rights.ts';
-import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
-import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import { ClientTable, NO_CLIENTS } from '../../core/rules/client-table.ts';
+import type { ClientList, ClientRights, Shelves } from '../../gen/ringfs/v1/namespace.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import type { TokenRights, Tokens } from '../../protocols/http/login.ts';
 import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX, TOKEN_CLIENTS_PAUSE_MS } from '../limits.ts';
@@ -13,8 +12,8 @@ import { LiveGroups, type LiveGroupsComponents } from './live-groups.ts';
 
 interface ClientTokensComponents extends LiveGroupsComponents {
   readonly keys: Pick<KeyRing, 'clusterKey'>;
-  /** Asks the leader for all clients. Rejects if none answers in time. */
-  readonly list: () => Promise<readonly ClientState[]>;
+  /** Asks the leader for the clients that a copy lacks. Rejects if none answers in time. */
+  readonly list: (known: Shelves | undefined) => Promise<ClientList>;
 }
 
 const tokenRights = ({ name, readOnly, squash, subtree, added, ...rest }: ClientRights): TokenRights => ({
@@ -65,7 +64,7 @@ export class ClientTokens implements Tokens {
   async named(
     name: string,
   ): Promise<{ readonly tokens: readonly string[]; readonly rights: TokenRights } | undefined> {
-    const rights = (await this.#clients()).list.clients.find((client) => client.name === name);
+    const rights = (await this.#clients()).named(name);
     if (rights === undefined || rights.suspended === true) return undefined;
     const tokens = credentialsOf(rights)
       .filter(({ isToken }) => isToken !== false)
@@ -83,6 +82,11 @@ export class ClientTokens implements Tokens {
     const pauseMs = this.#askedMs + TOKEN_CLIENTS_PAUSE_MS - timers.nowMs();
     if (this.#askedMs < sinceMs && pauseMs > 0) await timers.sleep(pauseMs);
     await (this.#askedMs < sinceMs ? this.#refresh() : this.#reading);
+  }
+
+  /** In no order. Throws FsError EAGAIN. */
+  async all(): Promise<ClientRights[]> {
+    return (await this.#clients()).all();
   }
 
   async #clients(): Promise<ClientTable> {
@@ -107,8 +111,8 @@ export class ClientTokens implements Tokens {
     const startedMs = timers.nowMs();
     this.#askedMs = startedMs;
     try {
-      const clients = (await list()).flatMap(({ rights }) => rights ?? []);
-      this.#table = new ClientTable({ clients, version: 0 });
+      do this.#table = new ClientTable(await list(this.#table.shelves), this.#table);
+      while (!this.#table.isWhole);
       this.#readMs = startedMs;
     } catch (cause) {
       if (this.#ageMs <= TOKEN_CLIENTS_AGE_MS_MAX) return;

@@ -1,10 +1,9 @@
 import { hostname } from 'node:os';
 import {
-  askForClients,
+  askForChangedClients,
   askForLinks,
   ClusterClient,
   changeRights,
-  listRights,
 } from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
@@ -13,7 +12,7 @@ import { contactError } from '../../admin/no-servers.ts';
 import { asPerson } from '../../client/files/person/as-person.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { identityOfClient } from '../../core/access/person.ts';
-import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
+import type { ClientList, Shelves } from '../../gen/ringfs/v1/namespace.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
@@ -132,14 +131,14 @@ export class GatewayProcess implements MetricsSource {
     this.#logger = logger;
     const { uid, gid, hosts, tokenKeys: keys } = options;
     const cluster = (): ClusterClient => new ClusterClient(this.#addresses(), TOKEN_CLIENTS_TIMEOUT_MS);
-    const list = (): Promise<readonly ClientState[]> => askForClients(cluster(), undefined);
+    const list = (known: Shelves | undefined): Promise<ClientList> => askForChangedClients(cluster(), known);
     const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list, accountsOf });
     this.#groupKeeper =
-      keys &&
+      tokens &&
       new GroupKeeper(
         {
           ...{ timers: this.#timers, logger, accountsOf },
-          clients: () => listRights(cluster()),
+          clients: () => tokens.all(),
           store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
         },
         options.id,

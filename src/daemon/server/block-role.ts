@@ -4,7 +4,7 @@ import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '
 import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
-import { ClientTable } from '../../core/rules/client-rights.ts';
+import { ClientTable } from '../../core/rules/client-table.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { DiskHealth } from '../../gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
@@ -333,12 +333,13 @@ export class BlockRole {
         disk,
         lackingBytes: stats.lackingBytes,
         startId: this.#startId,
-        clientsVersion: this.#clients?.list.version,
+        clientsVersion: this.#clients?.isWhole === true ? this.#clients.version : undefined,
+        clientShelves: this.#clients?.shelves,
         health: this.#components.ownHealth.report(),
       },
     );
     if (reply.cluster !== undefined) await this.#pin.accepted(reply.cluster);
-    if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
+    if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients, this.#clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);
     if (mismatch !== undefined) return this.#components.fail(mismatch);
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);

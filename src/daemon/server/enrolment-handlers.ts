@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { FsError } from '../../base/errno.ts';
+import { readClient } from '../../core/namespace/client-shelves.ts';
 import { holds } from '../../core/namespace/credentials.ts';
-import { readClients } from '../../core/namespace/read.ts';
 import type { RedeemReply, RedeemRequest } from '../../gen/ringfs/v1/admin.ts';
 import { dialProblem } from '../../io/grpc/port-probe.ts';
 import type { AdminHandlers } from '../../io/grpc/server.ts';
@@ -68,8 +68,8 @@ export function enrolmentHandlers(
     revokeOwnKey: ({ name, keyId }) =>
       refusing(async ({ replica, server }) => {
         await replica.readBarrier();
-        const { clients } = await readClients(replica.state);
-        if (clients.some((client) => client.name === name && holds(client, keyId))) {
+        const client = await readClient(replica.state, name);
+        if (client !== undefined && holds(client, keyId)) {
           const change = { $case: 'leave' as const, value: keyId };
           await proposeOrFail(replica, { $case: 'changeCredentials', value: { name, change } });
           await server.clientsChanged();

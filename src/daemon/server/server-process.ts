@@ -7,7 +7,7 @@ import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
 import { readLastBackups } from '../../core/namespace/last-backups.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
-import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
+import { readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
   GarbageReply,
@@ -161,8 +161,7 @@ export class ServerProcess implements MetricsSource {
     return new GroupKeeper(
       {
         ...{ timers: this.#timers, logger: this.#logger, accountsOf },
-        clients: async () =>
-          this.#meta === undefined ? [] : (await readClients(this.#meta.replica.state)).clients,
+        clients: async () => (await this.#meta?.server.knownClients()) ?? [],
         store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
       },
       id,
@@ -350,9 +349,9 @@ export class ServerProcess implements MetricsSource {
   async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients'>> {
     const replica = this.#meta?.replica;
     if (replica?.isLeader() !== true) return {};
-    const [lastBackups, { clients }] = await Promise.all([
+    const [lastBackups, clients = []] = await Promise.all([
       readLastBackups(replica.state),
-      readClients(replica.state),
+      this.#meta?.server.knownClients(),
     ]);
     return { lastBackups, suspendedClients: clients.filter(({ suspended }) => suspended === true).length };
   }

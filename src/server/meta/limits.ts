@@ -254,6 +254,10 @@ export const BOOTSTRAP_NOTICE_MS_MAX = 300_000;
  * Age of the list of clients at which a server reads it again. A revoked client may work as long.
  */
 export const CLIENTS_AGE_MS_MAX = 500;
+/** Clients in one page of their list. The leader looks up the path of each. */
+export const CLIENTS_PAGE_BYTES = 512 * KIB;
+/** Clients in one reply to a block node, which refuses those that it does not know yet. */
+export const CLIENTS_PER_REPORT_BYTES = 3 * MIB;
 
 // Packs -------------------------------------------------------------------------------------------
 /**

@@ -27,7 +27,9 @@ import type {
   MetaReply,
   MetaRequest,
 } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
+import type { ClientConnection } from './admin/list-clients.ts';
 import { listSessions } from './admin/list-sessions.ts';
 import { manageBlockNodes } from './admin/manage-block-nodes.ts';
 import { manageClients } from './admin/manage-clients.ts';
@@ -334,13 +336,13 @@ export class MetaServer {
 
   /** Changes the clients if the request has a change, and lists them. */
   async clients(request: ClientsRequest): Promise<ClientsReply> {
-    const streamsOf = (name: string): { remote: string; keyId: string }[] =>
-      [...this.#streams]
-        .filter(({ principal }) => principal?.role === 'client' && principal.name === name)
-        .map(({ remote, principal }) => ({ remote, keyId: principal?.keyId ?? '' }));
+    const connections = (): ClientConnection[] =>
+      [...this.#streams].flatMap(({ remote, principal }) =>
+        principal?.role === 'client' ? { name: principal.name, keyId: principal.keyId, remote } : [],
+      );
     const flush = (): Promise<void> => this.flushMounts();
     const reply = await leaderReply(this.#c.replica, () =>
-      manageClients({ ...this.#leading(), streamsOf, flush }, request),
+      manageClients({ ...this.#leading(), connections, flush }, request),
     );
     // A client with a path reads no moment from before its key, so it needs a new one.
     if (request.change !== undefined) this.#leadership?.past.ticker.changed();
@@ -352,6 +354,11 @@ export class MetaServer {
     const { replica, timers } = this.#c;
     const lead = this.#leadership;
     if (lead !== undefined) await flushHolders({ replica, timers, lead }, PATH_FLUSH_MS_MAX);
+  }
+
+  /** The clients as this replica knows them, in no order. */
+  knownClients(): Promise<ClientRights[]> {
+    return this.#context.clients.all();
   }
 
   /** Puts a change of the clients into force that did not come through `clients`. */

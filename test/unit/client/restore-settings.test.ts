@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
-import { readClients } from '../../../src/core/namespace/read.ts';
+import { readClients } from '../../../src/core/namespace/client-shelves.ts';
 import type { PathSettingsRequest } from '../../../src/gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
 import { storedContent } from '../../../src/protocols/s3/objects/content.ts';

@@ -1,8 +1,8 @@
+import type { ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import { SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
 import { QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
 import { listRetentions, listSchedules } from '../history/read.ts';
 import { numberOfKey, TABLE, tableRange } from '../keys.ts';
-import { readClients } from '../read.ts';
 import type { RowSource } from '../types.ts';
 import { listQuotas } from '../usage/read.ts';
 import type { Recorded } from './places.ts';
@@ -25,12 +25,11 @@ export interface Setting extends Recorded {
 }
 
 /** All settings but the quotas, which can be many more. */
-export async function listRecordedSettings(source: RowSource): Promise<Setting[]> {
-  const [retentions, schedules, { clients }] = await Promise.all([
-    listRetentions(source),
-    listSchedules(source),
-    readClients(source),
-  ]);
+export async function listRecordedSettings(
+  source: RowSource,
+  clients: readonly ClientRights[],
+): Promise<Setting[]> {
+  const [retentions, schedules] = await Promise.all([listRetentions(source), listSchedules(source)]);
   return [
     ...retentions.map(({ root, path }) => ({ kind: SettingKind.RETENTION, name: '', root, path })),
     ...schedules.map(({ name, root, path }) => ({ kind: SettingKind.SCHEDULE, name, root, path })),
@@ -43,11 +42,11 @@ export async function listRecordedSettings(source: RowSource): Promise<Setting[]
 }
 
 /** The settings of all directories, also of removed ones. */
-export async function listSettings(source: RowSource): Promise<Setting[]> {
+export async function listSettings(source: RowSource, clients: readonly ClientRights[]): Promise<Setting[]> {
   const roots = (await listQuotas(source)).flatMap(({ kind, id }) =>
     kind === QuotaKind.DIRECTORY ? [id] : [],
   );
   for await (const [key] of source.scan(tableRange(TABLE.endedQuota))) roots.push(numberOfKey(key));
   const quotas = roots.map((root) => ({ kind: SettingKind.QUOTA, name: '', root, path: '' }));
-  return [...quotas, ...(await listRecordedSettings(source))];
+  return [...quotas, ...(await listRecordedSettings(source, clients))];
 }

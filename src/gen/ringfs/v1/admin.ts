@@ -21,6 +21,7 @@ import {
   InvitedClient,
   LockRange,
   SharedLink,
+  Shelves,
   Subtree,
   Time,
 } from "./namespace.ts";
@@ -605,7 +606,19 @@ export interface ClientsRequest {
     { $case: "follow"; value: ChangeRights }
     | undefined;
   /** absent: the sender is of release 0.4 or earlier */
-  checksPermissions?: boolean | undefined;
+  checksPermissions?:
+    | boolean
+    | undefined;
+  /** One of these chooses the clients of the reply. A leader of release 0.4 always sends all. */
+  only?:
+    | string
+    | undefined;
+  /** a page of the later names */
+  after?:
+    | string
+    | undefined;
+  /** of a copy, which gets the shelves that have changed */
+  known?: Shelves | undefined;
 }
 
 export interface ClientsReply {
@@ -620,6 +633,12 @@ export interface ClientsReply {
 
 export interface Clients {
   clients: ClientState[];
+  /** the `after` of the next page */
+  next?:
+    | string
+    | undefined;
+  /** as in ClientList */
+  shelves?: Shelves | undefined;
 }
 
 export interface ClientState {
@@ -4658,7 +4677,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
 };
 
 function createBaseClientsRequest(): ClientsRequest {
-  return { change: undefined, checksPermissions: undefined };
+  return { change: undefined, checksPermissions: undefined, only: undefined, after: undefined, known: undefined };
 }
 
 export const ClientsRequest: MessageFns<ClientsRequest> = {
@@ -4685,6 +4704,15 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
     }
     if (message.checksPermissions !== undefined) {
       writer.uint32(1064).bool(message.checksPermissions);
+    }
+    if (message.only !== undefined) {
+      writer.uint32(1074).string(message.only);
+    }
+    if (message.after !== undefined) {
+      writer.uint32(1082).string(message.after);
+    }
+    if (message.known !== undefined) {
+      Shelves.encode(message.known, writer.uint32(1090).fork()).join();
     }
     return writer;
   },
@@ -4756,6 +4784,30 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.checksPermissions = reader.bool();
+            continue;
+          }
+          case 134: {
+            if (tag !== 1074) {
+              break;
+            }
+
+            message.only = reader.string();
+            continue;
+          }
+          case 135: {
+            if (tag !== 1082) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+          case 136: {
+            if (tag !== 1090) {
+              break;
+            }
+
+            message.known = Shelves.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -4853,13 +4905,19 @@ export const ClientsReply: MessageFns<ClientsReply> = {
 };
 
 function createBaseClients(): Clients {
-  return { clients: [] };
+  return { clients: [], next: undefined, shelves: undefined };
 }
 
 export const Clients: MessageFns<Clients> = {
   encode(message: Clients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clients) {
       ClientState.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.next !== undefined) {
+      writer.uint32(18).string(message.next);
+    }
+    if (message.shelves !== undefined) {
+      Shelves.encode(message.shelves, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -4883,6 +4941,22 @@ export const Clients: MessageFns<Clients> = {
             }
 
             message.clients.push(ClientState.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.shelves = Shelves.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -30,6 +30,7 @@ import {
   Retention,
   Schedule,
   SetLock,
+  Shelves,
   Snapshot,
   Time,
 } from "./namespace.ts";
@@ -736,7 +737,11 @@ export interface BlockNodeReport {
     | DrainProgress
     | undefined;
   /** of the ClientList that the node has */
-  clientsVersion?: number | undefined;
+  clientsVersion?:
+    | number
+    | undefined;
+  /** of that list */
+  clientShelves?: Shelves | undefined;
   disk?:
     | BlockNodeDisk
     | undefined;
@@ -6063,6 +6068,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     placedAt: undefined,
     drain: undefined,
     clientsVersion: undefined,
+    clientShelves: undefined,
     disk: undefined,
     startId: undefined,
     known: undefined,
@@ -6088,6 +6094,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.clientsVersion !== undefined) {
       writer.uint32(32).uint64(message.clientsVersion);
+    }
+    if (message.clientShelves !== undefined) {
+      Shelves.encode(message.clientShelves, writer.uint32(1442).fork()).join();
     }
     if (message.disk !== undefined) {
       BlockNodeDisk.encode(message.disk, writer.uint32(122).fork()).join();
@@ -6162,6 +6171,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.clientsVersion = longToNumber(reader.uint64());
+            continue;
+          }
+          case 180: {
+            if (tag !== 1442) {
+              break;
+            }
+
+            message.clientShelves = Shelves.decode(reader, reader.uint32());
             continue;
           }
           case 15: {

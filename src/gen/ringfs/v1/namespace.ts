@@ -1234,11 +1234,23 @@ export interface Owner {
   gid: number;
 }
 
-/** All clients with a key of their own, sorted by name; also the clients row. */
+/** Clients with a key of their own; also the clients row and each shelf, which are sorted by name. */
 export interface ClientList {
   clients: ClientRights[];
   /** commit index of the last change */
   version: number;
+  /** Needs level 7. In a reply, `clients` lacks the shelves whose versions the receiver has. */
+  shelves?: Shelves | undefined;
+}
+
+/** The rows over which the clients are spread by their names. */
+export interface Shelves {
+  /** of each shelf, the commit index of its last change; 0: no row */
+  versions: number[];
+  /** of all clients */
+  count: number;
+  /** in a reply: some shelves had no room, and keep their old versions */
+  isPartial?: boolean | undefined;
 }
 
 /** The record of an invitation (docs/internals/invitations.md). No field helps to redeem it. */
@@ -10453,7 +10465,7 @@ export const Owner: MessageFns<Owner> = {
 };
 
 function createBaseClientList(): ClientList {
-  return { clients: [], version: 0 };
+  return { clients: [], version: 0, shelves: undefined };
 }
 
 export const ClientList: MessageFns<ClientList> = {
@@ -10463,6 +10475,9 @@ export const ClientList: MessageFns<ClientList> = {
     }
     if (message.version !== 0) {
       writer.uint32(16).uint64(message.version);
+    }
+    if (message.shelves !== undefined) {
+      Shelves.encode(message.shelves, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -10494,6 +10509,96 @@ export const ClientList: MessageFns<ClientList> = {
             }
 
             message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.shelves = Shelves.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseShelves(): Shelves {
+  return { versions: [], count: 0, isPartial: undefined };
+}
+
+export const Shelves: MessageFns<Shelves> = {
+  encode(message: Shelves, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.versions.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.versions) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    if (message.isPartial !== undefined) {
+      writer.uint32(24).bool(message.isPartial);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Shelves {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShelves();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.versions.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.versions.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isPartial = reader.bool();
             continue;
           }
         }

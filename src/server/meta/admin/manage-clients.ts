@@ -1,9 +1,8 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
-import { ROOT_INO } from '../../../base/ids.ts';
 import { needsPermissions, withGroupsOf } from '../../../core/access/grant.ts';
+import { readClient } from '../../../core/namespace/client-shelves.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
-import { findAttrs, readClients } from '../../../core/namespace/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { ClientsReply, ClientsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { ClientRights, Command, Subtree } from '../../../gen/ringfs/v1/namespace.ts';
@@ -14,13 +13,13 @@ import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ClientRegistry } from '../requests/client-registry.ts';
 import { clusterTime } from '../requests/context.ts';
+import { type ClientConnection, listClients } from './list-clients.ts';
 
 interface ManageClientsComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly clients: ClientRegistry;
-  /** The streams of a client to this server. */
-  readonly streamsOf: (name: string) => readonly { readonly remote: string; readonly keyId: string }[];
+  readonly connections: () => readonly ClientConnection[];
   /** Has mounts send their pending changes. */
   readonly flush: () => Promise<unknown>;
 }
@@ -28,17 +27,17 @@ interface ManageClientsComponents {
 type Result = NonNullable<ClientsReply['result']>;
 
 /**
- * Makes a change if the administrator asks for one, and lists all clients. A refusal is an answer,
+ * Makes a change if the administrator asks for one, and lists clients. A refusal is an answer,
  * and it throws what `Replica.propose` throws.
  */
 export async function manageClients(
-  { replica, timers, clients, streamsOf, flush }: ManageClientsComponents,
-  { change }: ClientsRequest,
+  { replica, timers, clients, connections, flush }: ManageClientsComponents,
+  { change, ...part }: ClientsRequest,
 ): Promise<Result> {
   try {
     if (change?.$case === 'revoke') {
       await clients.refresh();
-      if (!clients.table.list.clients.some(({ name }) => name === change.value)) {
+      if (clients.table.named(change.value) === undefined) {
         return { $case: 'refused', value: `there is no client ${change.value}` };
       }
     }
@@ -50,17 +49,7 @@ export async function manageClients(
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
     await clients.refresh();
-    const rooted = clients.table.list.clients.map((rights) => ({
-      rights,
-      root: rights.subtree?.ino ?? ROOT_INO,
-      path: rights.subtree?.path ?? '/',
-    }));
-    const list = (await withPresentPaths(replica.state, rooted)).map(({ rights, root: ino, path }) => ({
-      rights: rights.subtree === undefined ? rights : { ...rights, subtree: { ino, path } },
-      connectedFrom: streamsOf(rights.name).map(({ remote }) => remote),
-      connectedKeys: streamsOf(rights.name).map(({ keyId }) => keyId),
-    }));
-    return { $case: 'clients', value: { clients: list } };
+    return { $case: 'clients', value: await listClients(replica.state, clients.table, connections(), part) };
   } catch (error) {
     if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
       return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
@@ -79,7 +68,7 @@ export function forSender(request: ClientsRequest, { result }: ClientsReply): Cl
     ...state,
     rights: rights && needsPermissions(rights) ? { ...rights, suspended: true } : rights,
   }));
-  return { result: { $case: 'clients', value: { clients } } };
+  return { result: { $case: 'clients', value: { ...result.value, clients } } };
 }
 
 /** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
@@ -91,7 +80,7 @@ async function commandOf(
   await replica.readBarrier();
   const { state } = replica;
   if (change.$case === 'resume') {
-    const client = (await readClients(state)).clients.find(({ name }) => name === change.value);
+    const client = await readClient(state, change.value);
     if (client === undefined) throw new FsError('ENOENT', `there is no client ${change.value}`);
     return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
   }
@@ -113,7 +102,7 @@ async function commandOf(
   await checkGrant(state, change.value);
   const { subtree, ...rights } = change.value;
   // A command of release 0.4 lacks the field, and must not make a machine root.
-  const earlier = (await readClients(state)).clients.find(({ name }) => name === rights.name);
+  const earlier = await readClient(state, rights.name);
   const isMachine = rights.squash === undefined && (rights.rootSquash ?? earlier?.rootSquash) === true;
   const rootSquash = isMachine ? true : undefined;
   const credentials = rights.credentials && {
@@ -142,7 +131,7 @@ async function placed(state: RowSource, seen: ClientRights, wanted: ClientRights
  * FsError ENOENT.
  */
 async function keptSubtree(state: RowSource, name: string, { ino, path }: Subtree): Promise<Subtree> {
-  const kept = (await readClients(state)).clients.find((client) => client.name === name)?.subtree;
+  const kept = (await readClient(state, name))?.subtree;
   if (kept?.ino === ino && (await findAttrs(state, [ino])).some(({ nlink }) => nlink > 0)) return kept;
   throw new FsError('ENOENT', `${name} has its directory no longer; name one with --path`, { path });
 }

@@ -1,8 +1,9 @@
 import { FsError } from '../../../base/errno.ts';
 import { msOfInstant } from '../../../base/instant.ts';
+import { readClientsAmong } from '../../../core/namespace/client-shelves.ts';
 import { openLinks, readLinks } from '../../../core/namespace/links.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
-import { findAttrs, readClients } from '../../../core/namespace/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { LinkState, Links, LinksRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -53,7 +54,11 @@ async function find(
   const fitting = (await readLinks(state)).filter(
     ({ id, maker }) => id === (wanted.id ?? id) && maker === (wanted.maker ?? maker),
   );
-  const open = openLinks(fitting, (await readClients(state)).clients, nowSec);
+  const { clients } = await readClientsAmong(
+    state,
+    fitting.map(({ maker }) => maker),
+  );
+  const open = openLinks(fitting, clients, nowSec);
   const attrs = await findAttrs(state, [...new Set(open.map(({ link }) => link.ino))]);
   const living = new Set(attrs.filter(({ nlink }) => nlink > 0).map(({ ino }) => ino));
   const places = [...new Set(open.flatMap(({ maker }) => maker.subtree ?? []))];

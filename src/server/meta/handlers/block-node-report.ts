@@ -1,5 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import type { BlockNodeReport, BlockNodeReportReply } from '../../../gen/ringfs/v1/meta.ts';
+import { CLIENTS_PER_REPORT_BYTES } from '../limits.ts';
 import { type LeaderContext, memberAddresses } from '../requests/context.ts';
 
 /**
@@ -36,14 +37,17 @@ export async function blockNodeReport(
   // After the nodes: a node that hears of its drain then knows all fragments that it will ever get.
   const tiers = await ctx.lead.forms.state();
   ctx.lead.check();
-  const { list } = ctx.clients.table;
+  const { table } = ctx.clients;
   return {
     ...nodes,
     tiers,
     cluster: stamp,
     clusterId: cluster?.clusterId ?? '',
     replicas: cluster?.replicas ?? 0,
-    clients: list.version === clientsVersion ? undefined : list,
+    clients:
+      table.version === clientsVersion
+        ? undefined
+        : table.since(report.clientShelves, CLIENTS_PER_REPORT_BYTES),
     members: memberAddresses(ctx.replica),
     verdict: ctx.health?.verdict(),
   };

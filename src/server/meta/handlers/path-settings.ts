@@ -86,7 +86,10 @@ async function hasSettings(ctx: SessionContext, ino: number): Promise<boolean> {
   const snapshots = (await lead.past.catalog.read()).snapshots.filter(
     (each) => sessionOf(each) === undefined,
   );
-  const settings = [...(await listRecordedSettings(replica.state)), ...(await listMounts(ctx))];
+  const settings = [
+    ...(await listRecordedSettings(replica.state, await ctx.clients.all())),
+    ...(await listMounts(ctx)),
+  ];
   return [...snapshots, ...settings].some(({ root }) => root === ino);
 }
 

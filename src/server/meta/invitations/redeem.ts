@@ -1,6 +1,10 @@
 import { msOfInstant, utcText } from '../../../base/instant.ts';
+import { CLIENTS_IN_ONE_ROW_MAX, CLIENTS_MAX } from '../../../base/limits.ts';
+import { readClientsAmong } from '../../../core/namespace/client-shelves.ts';
+import { CREDENTIALS_MAX } from '../../../core/namespace/credentials.ts';
 import { readInvitations, type Verdict, verdictOn } from '../../../core/namespace/invitations.ts';
-import { readClients, readCluster } from '../../../core/namespace/read.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
 import type { NewServer, RedeemRefusal, RedeemReply, Welcome } from '../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { Invitation, InvitationUse } from '../../../gen/ringfs/v1/namespace.ts';
@@ -86,13 +90,13 @@ async function judge(
     return { result: refusal({ reason, hint: askForAnother(newcomer) }) };
   }
   const name = client?.name || newcomer.name;
-  const { clients } = await readClients(replica.state);
+  const cluster = await readCluster(replica.state);
+  const clients = { list: await readClientsAmong(replica.state, [name]), level: levelOf(cluster) };
   const verdict = verdictOn(invitation, { name, claimHash }, clients, now.sec);
   if (verdict !== 'first' && verdict !== 'repeated') {
     return { result: refusal(explained(verdict, invitation, { ...newcomer, name })) };
   }
   const isNew = verdict === 'first';
-  const cluster = await readCluster(replica.state);
   const sealedContentKey = sealedKeyOf(components, invitation, claimHash);
   if (client !== undefined && cluster?.contentKey !== undefined && sealedContentKey.length === 0) {
     const reason = 'the invitation was used before the cluster was upgraded, and has no content key any more';
@@ -163,8 +167,14 @@ function explained(
     case 'clientEnded':
       return { reason: `the client ${name} was revoked or added anew after the invitation was made`, hint };
     case 'tooManyKeys':
-      return { reason: `${name} has too many keys`, hint: `on a server, see: ringfs client list ${name}` };
+      return {
+        reason: `${name} has ${CREDENTIALS_MAX} keys and tokens, which is the limit`,
+        hint: `on a server, see: ringfs client list ${name}`,
+      };
     case 'tooManyClients':
-      return { reason: 'the cluster has too many clients', hint: 'on a server, see: ringfs client list' };
+      return {
+        reason: `a cluster can have at most ${CLIENTS_MAX} clients with keys, and ${CLIENTS_IN_ONE_ROW_MAX} below level ${LEVEL.shelves}`,
+        hint: 'on a server, see: ringfs client list',
+      };
   }
 }

@@ -2,9 +2,9 @@ import { defined } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { versionRefusal } from '../../../base/format-version.ts';
 import type { ServerId } from '../../../base/ids.ts';
-import { suspendedList } from '../../../core/namespace/clients.ts';
+import { suspendedList } from '../../../core/namespace/client-shelves.ts';
 import { authorRow } from '../../../core/namespace/journal/upkeep.ts';
-import { CLIENTS_KEY, CLUSTER_KEY, HISTORY_KEY, numberOfKey, TABLE } from '../../../core/namespace/keys.ts';
+import { CLUSTER_KEY, HISTORY_KEY, numberOfKey, TABLE } from '../../../core/namespace/keys.ts';
 import { LEVEL, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from '../../../core/namespace/level.ts';
 import { CLIENTS, CLUSTER, HISTORY, SESSION } from '../../../core/namespace/rows.ts';
 import { NO_MEMBERS } from '../../../core/raft/conf-change.ts';
@@ -101,15 +101,13 @@ export async function loadDump(
   const install = new StateInstall(storage, STATE_NAME, kv);
   let rows = 0;
   let dropped = 0;
-  let clients: readonly string[] = [];
+  const clients: string[] = [];
   const authors = new SessionAuthors();
   const restored = (row: Row): Row => {
-    if (!equalBytes(row[0], CLIENTS_KEY)) return restoredRow(row, clusterId);
+    if (row[0][0] !== TABLE.clients) return restoredRow(row, clusterId);
     const list = CLIENTS.decode(row[1]);
-    clients = list.clients.map(({ name }) => name);
-    return options.keepClients === true
-      ? row
-      : [CLIENTS_KEY, CLIENTS.encode(suspendedList(list, meta.index))];
+    for (const { name } of list.clients) clients.push(name);
+    return options.keepClients === true ? row : [row[0], CLIENTS.encode(suspendedList(list, meta.index))];
   };
   try {
     await asDumpErrors(
@@ -132,7 +130,7 @@ export async function loadDump(
   }
   await storage.switchTo(STATE_NAME);
   await writeLog(storage, { clusterId, serverId: options.id, formatVersion: META_FORMAT_VERSION }, meta);
-  return { header, clusterId, index: meta.index, rows, dropped, clients };
+  return { header, clusterId, index: meta.index, rows, dropped, clients: clients.sort() };
 }
 
 /**

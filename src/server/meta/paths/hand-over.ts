@@ -87,7 +87,7 @@ async function findDisplaced(
 ): Promise<Displaced[]> {
   const { lead } = ctx;
   const { state } = ctx.replica;
-  const settings = [...(await listSettings(state)), ...(await listMounts(ctx))];
+  const settings = [...(await listSettings(state, await ctx.clients.all())), ...(await listMounts(ctx))];
   const attrs = await findAttrs(
     state,
     settings.map(({ root }) => root),
@@ -177,7 +177,7 @@ async function movedAway(
 ): Promise<HandedSetting[]> {
   if (original === undefined || made.size === 0) return [];
   const { state } = ctx.replica;
-  const settings = await listSettings(state);
+  const settings = await listSettings(state, await ctx.clients.all());
   const attrs = await onlyInside(
     ctx,
     await findAttrs(

@@ -28,7 +28,10 @@ export async function planReplacement(
   }
   const places = new Places(state);
   const kept = new Set<number>();
-  for (const { kind, root } of [...(await listSettings(state)), ...(await listMounts(ctx))]) {
+  for (const { kind, root } of [
+    ...(await listSettings(state, await ctx.clients.all())),
+    ...(await listMounts(ctx)),
+  ]) {
     const [attr] = await findAttrs(state, [root]);
     if (attr === undefined || attr.nlink === 0 || !(await lead.parents.isInside(attr, present))) continue;
     const [top, own] = [await places.of(present), await places.of(root)];

@@ -1,6 +1,6 @@
-import { readClients } from '../../../core/namespace/read.ts';
+import { readClients } from '../../../core/namespace/client-shelves.ts';
 import type { Principal } from '../../../core/rules/access.ts';
-import { ClientTable, NO_CLIENTS } from '../../../core/rules/client-rights.ts';
+import { ClientTable, NO_CLIENTS } from '../../../core/rules/client-table.ts';
 import type { ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -51,6 +51,12 @@ export class ClientRegistry {
     await this.#sharedRead();
   }
 
+  /** All clients as of the call, or later, in no order. Rejects with the errors of the store. */
+  async all(): Promise<ClientRights[]> {
+    await this.refresh();
+    return this.#table.all();
+  }
+
   #sharedRead(): Promise<void> {
     this.#reading ??= this.#read().finally(() => {
       this.#reading = undefined;
@@ -60,10 +66,10 @@ export class ClientRegistry {
 
   async #read(): Promise<void> {
     const startedMs = this.#c.timers.nowMs();
-    const list = await readClients(this.#c.replica.state);
+    const list = await readClients(this.#c.replica.state, this.#table.shelves);
     this.#readMs = startedMs;
-    if (list.version === this.#table.list.version) return;
-    this.#table = new ClientTable(list);
+    if (list.version === this.#table.version) return;
+    this.#table = new ClientTable(list, this.#table);
     this.#c.onChange();
   }
 }

@@ -387,12 +387,12 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (principal?.role !== 'client') return;
     if (this.#rights === undefined) await server.clients.refresh();
     if (this.#rights !== undefined) return;
-    if (hello.observer) throw new AccessError('EACCES', withoutRights(principal, server.clients.table.list));
+    if (hello.observer) throw new AccessError('EACCES', withoutRights(principal, server.clients.table));
     this.#lead();
     await server.replica.readBarrier();
     await server.clients.refresh();
     if (this.#rights === undefined) {
-      throw new RevokedError('EACCES', withoutRights(principal, server.clients.table.list));
+      throw new RevokedError('EACCES', withoutRights(principal, server.clients.table));
     }
   }
 

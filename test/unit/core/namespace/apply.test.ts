@@ -3,15 +3,10 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { OPS_PER_COMMIT_MAX } from '../../../../src/base/limits.ts';
 import { decodeCommand } from '../../../../src/core/namespace/apply.ts';
+import { readClients } from '../../../../src/core/namespace/client-shelves.ts';
 import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
 import { LEVEL, LEVEL_MAX, OPERATION_LEVEL } from '../../../../src/core/namespace/level.ts';
-import {
-  getattr,
-  listBlockNodes,
-  readClients,
-  readCluster,
-  readCounters,
-} from '../../../../src/core/namespace/read.ts';
+import { getattr, listBlockNodes, readCluster, readCounters } from '../../../../src/core/namespace/read.ts';
 import { Command } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { NamespaceFixture } from '../../../support/namespace/namespace-fixture.ts';
 import { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
@@ -104,7 +99,7 @@ test('clients are added, replaced and removed', async () => {
     return machine.apply({ body: { $case: 'setClient', value: { client } } }).result.body?.$case;
   };
   const listed = async (): Promise<string[]> =>
-    (await readClients(machine.store)).clients.map(({ name, keyId }) => `${name} ${keyId[0]}`);
+    (await readClients(machine.store)).clients.map(({ name, keyId }) => `${name} ${keyId[0]}`).sort();
   add('bob', '1'.repeat(32));
   add('alice', '2'.repeat(32));
   add('bob', '3'.repeat(32));

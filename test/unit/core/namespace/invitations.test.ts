@@ -6,7 +6,7 @@ import {
   KEPT_SEC,
   USES_MAX,
 } from '../../../../src/core/namespace/invitations.ts';
-import { CLIENTS_KEY, CLUSTER_KEY, INVITATIONS_KEY } from '../../../../src/core/namespace/keys.ts';
+import { CLUSTER_KEY, INVITATIONS_KEY, TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL, rowsVersionOf } from '../../../../src/core/namespace/level.ts';
 import { CLIENTS, CLUSTER, INVITATIONS } from '../../../../src/core/namespace/rows.ts';
 import type { ChangeInvitations, Command, Invitation } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -42,7 +42,11 @@ function site(formatVersion?: number) {
   const row = (key: Uint8Array): Uint8Array => machine.store.getSync(key) ?? new Uint8Array();
   const records = (): Invitation[] => INVITATIONS.decode(row(INVITATIONS_KEY)).invitations;
   const clients = (): string[] =>
-    CLIENTS.decode(row(CLIENTS_KEY)).clients.map(({ name, keyId }) => `${name} ${keyId[0]}`);
+    machine.store
+      .scanSync(tableRange(TABLE.clients))
+      .flatMap(([, value]) => CLIENTS.decode(value).clients)
+      .map(({ name, keyId }) => `${name} ${keyId[0]}`)
+      .sort();
   return { apply, change, add, redeem, row, records, clients };
 }
 

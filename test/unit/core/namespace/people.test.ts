@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { isSameGrant } from '../../../../src/core/access/grant.ts';
 import { CREDENTIALS_MAX, credentialsOf } from '../../../../src/core/namespace/credentials.ts';
-import { CLIENTS_KEY, LINKS_KEY } from '../../../../src/core/namespace/keys.ts';
+import { CLIENTS_KEY, LINKS_KEY, TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL, rowsVersionOf } from '../../../../src/core/namespace/level.ts';
 import { LINKS_PER_MAKER_MAX, openLinks } from '../../../../src/core/namespace/links.ts';
 import { CLIENTS, LINKS } from '../../../../src/core/namespace/rows.ts';
-import { ClientTable } from '../../../../src/core/rules/client-rights.ts';
+import { ClientTable } from '../../../../src/core/rules/client-table.ts';
 import type {
   ChangeCredentials,
   ClientRights,
@@ -32,7 +32,8 @@ function site(level: number = LEVEL.people) {
     apply({ $case: 'changeCredentials', value: { name: 'alice', change: wanted } });
   const add = (n: number): string =>
     change({ $case: 'add', value: { keyId: keyOf(n), label: 'key', added: undefined } });
-  const clients = (): ClientRights[] => CLIENTS.decode(row(CLIENTS_KEY)).clients;
+  const clients = (): ClientRights[] =>
+    machine.store.scanSync(tableRange(TABLE.clients)).flatMap(([, value]) => CLIENTS.decode(value).clients);
   const admitted = (): number[] => {
     const table = new ClientTable({ clients: clients(), version: 0 });
     return [1, 2, 3].filter((n) => table.rightsOf({ role: 'client', name: 'alice', keyId: keyOf(n) }));

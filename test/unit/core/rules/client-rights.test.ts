@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Principal } from '../../../../src/core/rules/access.ts';
-import { blockRefusal, ClientTable, changesRefusal } from '../../../../src/core/rules/client-rights.ts';
+import { blockRefusal, changesRefusal } from '../../../../src/core/rules/client-rights.ts';
+import { ClientTable } from '../../../../src/core/rules/client-table.ts';
 import { PutBlock } from '../../../../src/gen/ringfs/v1/block.ts';
 import type { ClientRights, Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { mkfile } from '../../../support/namespace/namespace-ops.ts';

@@ -4,7 +4,7 @@ import { identityOf } from '../../../../src/core/access/person.ts';
 import type { Principal } from '../../../../src/core/rules/access.ts';
 import { ClientTokens } from '../../../../src/daemon/gateway/client-tokens.ts';
 import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX } from '../../../../src/daemon/limits.ts';
-import type { ClientState } from '../../../../src/gen/ringfs/v1/admin.ts';
+import type { ClientList } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
 import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
 
@@ -36,13 +36,13 @@ describe('the token of a client', () => {
   it('has the rights that the leader knows, and ends soon after the client is revoked', async () => {
     const timers = new SteppedTimers();
     const rights = { ...ALICE, readOnly: true, squash: { uid: 7, gid: 8 }, added: undefined };
-    let clients = [{ rights, connectedFrom: [], connectedKeys: [] }];
+    let clients = [rights];
     let answers = true;
     let asked = 0;
-    const list = async (): Promise<readonly ClientState[]> => {
+    const list = async (): Promise<ClientList> => {
       asked++;
       if (!answers) throw new Error('no answer');
-      return clients;
+      return { clients, version: 0 };
     };
     const tokens = new ClientTokens({
       keys: { clusterKey: OLD },

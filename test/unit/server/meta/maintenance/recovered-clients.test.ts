@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { ServerId } from '../../../../../src/base/ids.ts';
-import { readClients } from '../../../../../src/core/namespace/read.ts';
-import { ClientTable } from '../../../../../src/core/rules/client-rights.ts';
+import { readClients } from '../../../../../src/core/namespace/client-shelves.ts';
+import { ClientTable } from '../../../../../src/core/rules/client-table.ts';
 import type { ClientsRequest } from '../../../../../src/gen/ringfs/v1/admin.ts';
 import { manageClients } from '../../../../../src/server/meta/admin/manage-clients.ts';
 import { decodeDump } from '../../../../../src/server/meta/maintenance/dump-format.ts';
@@ -28,7 +28,7 @@ async function serve(t: TestContext, storage: MemoryMetaStorage) {
   const change = (wanted: ClientsRequest['change']) =>
     cluster.during(
       manageClients(
-        { replica, timers, clients, streamsOf: () => [], flush: async () => undefined },
+        { replica, timers, clients, connections: () => [], flush: async () => undefined },
         { change: wanted },
       ),
       'a change',
