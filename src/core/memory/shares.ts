@@ -40,6 +40,8 @@ export const MEMORY_TABLE = {
   keptBytes: row(['mount'], 4, 64),
   /** Writes of programs that wait in a mount. Further ones wait in the kernel. */
   inboxBytes: row(['mount'], 8, 160),
+  /** The orders of sorted listings that a gateway keeps, and those that it is reading. */
+  sortedBytes: row(['gateway'], 0, 64, 2),
   /** Requests that a server has read and not answered. */
   requestBytes: row(['meta', 'block'], 16, 128),
   /** Blocks that a node is storing: once for clients, and once for other nodes. */

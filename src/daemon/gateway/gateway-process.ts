@@ -176,6 +176,7 @@ export class GatewayProcess implements MetricsSource {
         encrypted: options.certificate !== undefined,
         uploadsMax: GATEWAY_UPLOADS_MAX,
         downloadsMax: downloadsFor(memoryBudget().bytes),
+        sortedBytes: memoryBudget().shares.sortedBytes,
         assets: gatewayAssets(),
       },
     );

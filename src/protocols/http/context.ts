@@ -10,6 +10,7 @@ import type { Caller } from '../../ports/file-system.ts';
 import type { TokenRights } from './login.ts';
 import type { Overview } from './overview.ts';
 import type { Slots } from './slots.ts';
+import type { SortedOrders } from './sorted-orders.ts';
 
 /** The past of the tree of a gateway. */
 export interface GatewayPast {
@@ -29,6 +30,7 @@ export interface ServedTree extends Tree {
 interface SharedState {
   readonly uploads: Slots;
   readonly downloads: Slots;
+  readonly orders: SortedOrders;
   readonly overview?: Overview | undefined;
   /** Undefined until the cluster is found. */
   tree: ServedTree | undefined;
@@ -128,6 +130,10 @@ export class GatewayContext {
     return this.#shared.uploads;
   }
 
+  get orders(): SortedOrders {
+    return this.#shared.orders;
+  }
+
   get overview(): Overview | undefined {
     return this.#shared.overview;
   }
@@ -139,6 +145,7 @@ export class GatewayContext {
   /** Undefined until the cluster is found. */
   setTree(tree: ServedTree | undefined, stopping?: AbortSignal): void {
     this.#shared.tree = tree;
+    this.#shared.orders.clear();
     this.#shared.stopping = stopping;
   }
 

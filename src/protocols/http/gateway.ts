@@ -1,5 +1,6 @@
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
+import { ROOMY_SHARES } from '../../core/memory/shares.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { HttpMethod, HttpReply, HttpRequest, HttpRoute, HttpService } from '../../ports/http.ts';
@@ -37,6 +38,7 @@ import { archiveTree, searchTree } from './routes/tree.ts';
 import { deleteUpload, listUpload, putPart, removeIdle } from './routes/uploads.ts';
 import { repeatingStale } from './send-file.ts';
 import { Slots } from './slots.ts';
+import { SortedOrders } from './sorted-orders.ts';
 import { sentWhileAllowed, whileAllowed } from './while-allowed.ts';
 
 export interface GatewayComponents {
@@ -74,6 +76,8 @@ export interface GatewayOptions {
   readonly encrypted?: boolean;
   readonly uploadsMax: number;
   readonly downloadsMax: number;
+  /** Memory for the orders of sorted listings. */
+  readonly sortedBytes?: number;
   readonly assets: readonly Asset[];
 }
 
@@ -121,6 +125,7 @@ export class Gateway implements HttpService {
       {
         uploads: new Slots(options.uploadsMax, 'uploads'),
         downloads: new Slots(options.downloadsMax, 'downloads'),
+        orders: new SortedOrders(options.sortedBytes ?? ROOMY_SHARES.sortedBytes),
         overview: components.overview,
         tree: undefined,
       },

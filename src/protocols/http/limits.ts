@@ -6,6 +6,8 @@ export const GATEWAY_JSON_BYTES_MAX = 32 * KIB;
 export const GATEWAY_DELETE_ENTRIES_MAX = 1_000;
 /** Lookups by one HTTP request of a path whose file is removed before it can be used. */
 export const GATEWAY_LOOKUPS_MAX = 4;
+/** Entries of a sorted page that are looked up at the same time. */
+export const GATEWAY_PAGE_LOOKUPS_MAX = 64;
 /** Parts of one upload. As many as at S3. */
 export const UPLOAD_PARTS_MAX = 10_000;
 /** An upload without a new part for this long was given up. Storage lifecycles often use a week. */
