@@ -79,7 +79,8 @@ async function readText({ files, local }: Components, side: Side, path: string):
     if (bytes === undefined) throw new LocalChanged(path);
     return textOf(bytes);
   }
-  if ((await files.stat(path)).size > PACKED_REFS_BYTES_MAX) throw new FsError('EFBIG', 'it is too large');
+  if ((await files.stat(path)).size > PACKED_REFS_BYTES_MAX)
+    throw new FsError('EFBIG', `it has more than ${PACKED_REFS_BYTES_MAX} bytes`);
   return await files.readText(path);
 }
 

@@ -50,7 +50,7 @@ export function parseSize(text: string): number {
     throw new InvalidArgumentError('Write a number of bytes, or one with K, M, G, T or P, such as 512M.');
   }
   const bytes = Math.floor(Number(match[1]) * unit);
-  if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('It is too large.');
+  if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('It is too large. Write less than 8P.');
   return bytes;
 }
 

@@ -53,7 +53,11 @@ export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: 
     }
     links.push(add);
     if (LINKS.encode({ links }).length > ROW_BYTES_MAX) {
-      return refused(index, 'ENOSPC', 'the cluster has no room for more links');
+      return refused(
+        index,
+        'ENOSPC',
+        `the links of a cluster fill their limit of ${ROW_BYTES_MAX} bytes; revoke some first`,
+      );
     }
   }
   // Through bytes, because the path is a view that would keep the memory of the whole command.

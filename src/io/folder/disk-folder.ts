@@ -139,7 +139,8 @@ export class DiskFolder implements LocalFolder {
     try {
       const stats = await file.stat();
       if (!stats.isFile()) return undefined;
-      if (stats.size > bytesMax) throw Object.assign(new Error('it is too large'), { code: 'EFBIG' });
+      if (stats.size > bytesMax)
+        throw Object.assign(new Error(`it has more than ${bytesMax} bytes`), { code: 'EFBIG' });
       return await file.readFile();
     } finally {
       await file.close();

@@ -12,7 +12,7 @@ import { Sums } from './sums.ts';
 import { directoryUsageKey, isAllCounted, quotaKey, USAGE_STATE_KEY } from './tables.ts';
 
 /** The leader keeps all quotas in memory. */
-const QUOTAS_MAX = 100_000;
+export const QUOTAS_MAX = 100_000;
 
 export const hasLimits = ({ bytes, files }: Quota): boolean => bytes !== undefined || files !== undefined;
 

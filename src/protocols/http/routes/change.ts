@@ -88,7 +88,8 @@ function entryOf({ entry }: Place): Entry {
 
 /** Throws TOO_LARGE, BAD_REQUEST. */
 async function jsonBody({ body }: HttpRequest): Promise<unknown> {
-  const tooLarge = (): Error => new GatewayError('TOO_LARGE', 'the body is too long');
+  const tooLarge = (): Error =>
+    new GatewayError('TOO_LARGE', `the body has more than ${GATEWAY_JSON_BYTES_MAX} bytes`);
   const bytes = await bytesUpTo(body, GATEWAY_JSON_BYTES_MAX, tooLarge);
   try {
     return JSON.parse(decodeText(bytes, { fatal: true }));

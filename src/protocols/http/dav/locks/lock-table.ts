@@ -120,7 +120,9 @@ export class LockTable {
       this.#byToken.size >= DAV_LOCKS_MAX ||
       own.length >= DAV_LOCKS_PER_LOGIN_MAX ||
       this.on(ino).length >= DAV_LOCKS_PER_INODE_MAX;
-    if (isFull) throw new GatewayError('BUSY', 'there are too many locks; close some files');
+    if (!isFull) return;
+    const limits = `${DAV_LOCKS_MAX} locks for a gateway, ${DAV_LOCKS_PER_LOGIN_MAX} for a person, and ${DAV_LOCKS_PER_INODE_MAX} on a file`;
+    throw new GatewayError('BUSY', `the limit is ${limits}; close some files`);
   }
 
   /** Undefined if another lock is in the way, here or in the cluster. Throws BUSY, ESTALE. */
