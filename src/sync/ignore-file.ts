@@ -3,11 +3,11 @@ import { FsError } from '../base/errno.ts';
 import { decodeTextFile, TextFileError } from '../base/text-file.ts';
 import type { Files } from '../client/files/files.ts';
 import type { LocalEntry, LocalFolder, Unsyncable } from '../ports/local-folder.ts';
+import { hashOf } from './content-hash.ts';
 import { parentOf, type RemoteEntry, remoteUnchanged, type SyncedEntry } from './entries.ts';
 import { reasonOfOne, SyncRefused } from './failures.ts';
 import { IgnoreRules } from './ignore-rules.ts';
 import { IGNORE_FILE_BYTES_MAX } from './limits.ts';
-import { hashOf } from './pieces.ts';
 
 const IGNORE_FILE = '.ringfsignore';
 
@@ -114,7 +114,8 @@ async function readRemote(files: Files | undefined, path: string): Promise<Uint8
   if (files === undefined || !(await files.exists(path))) return undefined;
   const { type, size } = await files.stat(path);
   if (type !== 'file') return undefined;
-  if (size > IGNORE_FILE_BYTES_MAX) throw new FsError('EFBIG', 'it is too large');
+  if (size > IGNORE_FILE_BYTES_MAX)
+    throw new FsError('EFBIG', `it has more than ${IGNORE_FILE_BYTES_MAX} bytes`);
   return await files.readFile(path);
 }
 

@@ -17,6 +17,7 @@ import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
+import type { Part, Parts } from '../../base/parts.ts';
 import { modeAfterChmod, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG } from '../../base/posix.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
@@ -138,14 +139,15 @@ export class DiskFolder implements LocalFolder {
     try {
       const stats = await file.stat();
       if (!stats.isFile()) return undefined;
-      if (stats.size > bytesMax) throw Object.assign(new Error('it is too large'), { code: 'EFBIG' });
+      if (stats.size > bytesMax)
+        throw Object.assign(new Error(`it has more than ${bytesMax} bytes`), { code: 'EFBIG' });
       return await file.readFile();
     } finally {
       await file.close();
     }
   }
 
-  async *read(relative: string, expected: string): AsyncGenerator<Uint8Array, void> {
+  async *read(relative: string, expected: string): AsyncGenerator<Part, void> {
     const { parent, absolute } = this.#check(relative, expected);
     yield* readDurably(await this.#callsIn(parent), absolute, (stats) => {
       if (stampOf(stats) !== expected) throw new LocalChanged(relative);
@@ -180,11 +182,7 @@ export class DiskFolder implements LocalFolder {
     return path.join(incoming, String(++this.#staged));
   }
 
-  async stage(
-    relative: string,
-    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-    attributes: EntryAttributes,
-  ): Promise<StagedFile> {
+  async stage(relative: string, content: Parts, attributes: EntryAttributes): Promise<StagedFile> {
     const { parent } = this.#paths.entry(relative);
     const id = this.#newId(parent);
     await writeDurably(await this.#callsIn(parent), id, content, attributes);
