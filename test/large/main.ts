@@ -11,8 +11,10 @@ import { printLines, table } from '../../src/text/output.ts';
 import { enterSandbox } from '../support/sandbox/sandbox.ts';
 import { BACKUP } from './backup.ts';
 import type { Job, Step } from './job.ts';
+import { METADATA } from './metadata.ts';
+import { NODES } from './nodes.ts';
 
-const JOBS: readonly Job[] = [BACKUP];
+const JOBS: readonly Job[] = [BACKUP, NODES, METADATA];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -1,10 +1,8 @@
 /** Loaded into a measured command. It writes the cost to the descriptor 3 at the exit. */
-import { readFileSync, writeSync } from 'node:fs';
+import { writeSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 import type { Cost } from './job.ts';
-
-const figureOf = (file: string, name: string): number =>
-  Number(new RegExp(`${name}:\\s*(\\d+)`).exec(readFileSync(`/proc/self/${file}`, 'latin1'))?.[1]);
+import { figureOf } from './proc-figures.ts';
 
 function report(): void {
   const { user, system } = process.cpuUsage();
@@ -12,9 +10,9 @@ function report(): void {
     seconds: process.uptime(),
     cpuSeconds: (user + system) / 1e6,
     // The peak of getrusage(2) would include that of the parent before the exec.
-    peakMib: Math.round(figureOf('status', 'VmHWM') / 1024),
-    reads: figureOf('io', 'syscr'),
-    writes: figureOf('io', 'syscw'),
+    peakMib: Math.round(figureOf(process.pid, 'status', 'VmHWM') / 1024),
+    reads: figureOf(process.pid, 'io', 'syscr'),
+    writes: figureOf(process.pid, 'io', 'syscw'),
   };
   writeSync(3, JSON.stringify(cost));
 }

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Scenario, Stage } from '../scenario.ts';
 
 const RUNNING_MS = 40;
-const STOPPED_MS = { least: 100, most: 700 };
+const STOPPED_MS = { least: 100, most: 400 };
 /** One in so many pauses is longer than every limit for a prompt peer. */
 const STALL_EVERY = 20;
 const STALL_MS = 2_500;

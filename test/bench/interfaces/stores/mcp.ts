@@ -28,14 +28,17 @@ export async function mcpStore({ system, asGateway }: Turn): Promise<McpStore> {
     const { next } = JSON.parse(page) as { next?: string };
     return next === undefined ? page : page + (await list(path, next));
   };
+  const read = async (path: string, offset = 0): Promise<Buffer> => {
+    const answer = await call('read_file', { path, offset, encoding: 'base64' });
+    const { content, next } = JSON.parse(answer) as { content: string; next?: number };
+    const part = Buffer.from(content, 'base64');
+    return next === undefined ? part : Buffer.concat([part, await read(path, next)]);
+  };
   return {
     mkdir: (directory) => call('make_folder', { path: `/${directory}` }),
     put: (path, content) =>
       call('write_file', { path: `/${path}`, content: content.toString('base64'), encoding: 'base64' }),
-    async get(path) {
-      const answer = await call('read_file', { path: `/${path}`, encoding: 'base64' });
-      return Buffer.from((JSON.parse(answer) as { content: string }).content, 'base64');
-    },
+    get: (path) => read(`/${path}`),
     list: (directory) => list(`/${directory}`),
     search: (directory, text) => call('search_files', { path: `/${directory}`, text }),
     [Symbol.asyncDispose]: () => client.close(),
