@@ -90,8 +90,9 @@ async function untilFreed(begun: readonly NodeAt[]): Promise<GarbageOfNode[]> {
   for (let { address, node } of begun) {
     while (node.unfinished === true) {
       const reply = await garbageAt(address, { dryRun: false, resumes: true, waitMs: NODE_WAIT_MS });
-      if (reply.node === undefined)
+      if (reply.node === undefined) {
         throw new CliError(`${node.id} is no block node any more`, 'see: ringfs status');
+      }
       node = reply.node;
     }
     nodes.push(node);

@@ -9,7 +9,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { JobPace, JobProgress } from '../../ports/long-job.ts';
 import { DEAD_MIN_EAGER, type DeadSegments } from './dead-segments.ts';
-import { type SegmentFiles, withSegment } from './files.ts';
+import type { SegmentFiles } from './files.ts';
 import { hasContent, RECORD_TOUCH, recordSize, SEGMENT_HEADER_BYTES } from './format.ts';
 import type { InspectedStore } from './inspection.ts';
 import { type ScannedRecord, scanSegment } from './scan.ts';
@@ -51,8 +51,6 @@ const LOW_SPACE_SEGMENTS = 4;
 const MOVES_IN_FLIGHT_MAX = 64;
 const MOVE_BYTES_IN_FLIGHT_MAX = 32 * MIB;
 const ERASE_ATTEMPTS_MAX = 5;
-/** Padding is less than two pages for each record of 1 MiB or more. */
-const PADDING_PART_MAX = 1 / 64;
 
 /**
  * Frees the space of dead records. A segment without live records is deleted. If a segment has few
@@ -132,7 +130,7 @@ export class Compaction extends Chore {
     if (!usage.complete) return writer.sizes.size;
     let left: number[] = [];
     for (const segment of [...writer.sizes.keys()]) {
-      if (await this.#hasDeadRecord(segment)) left.push(segment);
+      if (await this.#c.dead.hasDeadRecord(segment)) left.push(segment);
     }
     for (let attempt = 0; left.length > 0 && attempt < ERASE_ATTEMPTS_MAX; attempt++) {
       // A segment stays in use until its last record is committed.
@@ -141,25 +139,6 @@ export class Compaction extends Chore {
       left = left.filter((segment) => writer.sizes.has(segment));
     }
     return left.length;
-  }
-
-  /** The index does not tell padding from dead records. The headers in the file do. */
-  async #hasDeadRecord(segment: number): Promise<boolean> {
-    const { files, writer } = this.#c;
-    const [dead, size] = [this.#c.dead.deadIn(segment), writer.sizes.get(segment) ?? 0];
-    if (dead <= 0 || dead > size * PADDING_PART_MAX) return dead > 0;
-    const options = {
-      storeId: this.#options.storeId,
-      segment,
-      from: SEGMENT_HEADER_BYTES,
-      verifyContent: false,
-    };
-    try {
-      const scanned = await withSegment(files, segment, (file) => scanSegment(file, options, async () => {}));
-      return scanned.paddingBytes !== dead || scanned.goodEnd !== size;
-    } catch {
-      return writer.sizes.has(segment); // the rewrite reports the error
-    }
   }
 
   async #empty(segments: readonly number[]): Promise<void> {
@@ -194,7 +173,7 @@ export class Compaction extends Chore {
     if (!this.#c.usage.complete) return;
     try {
       await this.#removeDead(eager ? DEAD_MIN_EAGER : deadPartMin(1));
-      // Each round removes one segment and writes less than one, so the number of rounds is limited.
+      // Each round removes one segment and writes less than one, so the rounds are limited.
       let rounds = this.#c.writer.sizes.size + 1;
       while (rounds-- > 0 && !this.signal.aborted && (await this.#round(eager)));
     } finally {

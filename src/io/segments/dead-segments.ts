@@ -1,5 +1,7 @@
 import { deadPartMin, reclaimableBytes } from '../../core/space/dead-space.ts';
+import { type SegmentFiles, withSegment } from './files.ts';
 import { SEGMENT_HEADER_BYTES } from './format.ts';
+import { scanSegment } from './scan.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
 
@@ -8,8 +10,12 @@ export const DEAD_MIN_EAGER = 0.1;
 /** The active segment is sealed only if its dead bytes are at least this part of a full segment. */
 const ACTIVE_DEAD_MIN = 0.25;
 const ACTIVE_DEAD_MIN_EAGER = 1 / 64;
+/** Padding is less than two pages for each record of 1 MiB or more. */
+const PADDING_PART_MAX = 1 / 64;
 
 interface DeadSegmentsComponents {
+  readonly files: SegmentFiles;
+  readonly storeId: Uint8Array;
   readonly writer: SegmentWriter;
   readonly usage: SegmentUsage;
   /** True if the segment is damaged and will be set aside. */
@@ -55,6 +61,25 @@ export class DeadSegments {
 
   deadIn(segment: number): number {
     return (this.#c.writer.sizes.get(segment) ?? 0) - SEGMENT_HEADER_BYTES - this.#c.usage.live(segment);
+  }
+
+  /** The index does not tell padding from dead records. The headers in the file do. */
+  async hasDeadRecord(segment: number): Promise<boolean> {
+    const { files, writer } = this.#c;
+    const [dead, size] = [this.deadIn(segment), writer.sizes.get(segment) ?? 0];
+    if (dead <= 0 || dead > size * PADDING_PART_MAX) return dead > 0;
+    const options = {
+      storeId: this.#c.storeId,
+      segment,
+      from: SEGMENT_HEADER_BYTES,
+      verifyContent: false,
+    };
+    try {
+      const scanned = await withSegment(files, segment, (file) => scanSegment(file, options, async () => {}));
+      return scanned.paddingBytes !== dead || scanned.goodEnd !== size;
+    } catch {
+      return writer.sizes.has(segment); // the rewrite reports the error
+    }
   }
 
   /** True if the last choice has seen a segment that is worth a rewrite with this little room. */

@@ -196,12 +196,20 @@ class SegmentStore implements BlockStore {
       retireReaders: (segment: number) => this.#readers.retire(segment),
       damaged: (segment: number) => this.#inspection.isDamaged(segment),
     };
-    const parts = { files, index, writer, usage: this.#usage, timers, logger, store };
+    const parts = {
+      files,
+      storeId: options.storeId,
+      index,
+      writer,
+      usage: this.#usage,
+      timers,
+      logger,
+      store,
+    };
     this.#dead = new DeadSegments({ ...parts, damaged: store.damaged }, options.segmentSizeBytesMax);
     this.#compaction = new Compaction({ ...parts, dead: this.#dead, waits }, options);
     this.#diskOrder = new DiskOrder({
       ...parts,
-      storeId: options.storeId,
       pause: () => this.#pause(),
       onListed: (segment) => this.#inspection.suspect(segment),
     });
@@ -345,8 +353,9 @@ class SegmentStore implements BlockStore {
       for (;;) {
         const missingBytes = bytes - (await this.#space.available(bytes)) + this.#space.lacking;
         if (missingBytes <= 0) return true;
-        if (missingBytes > this.#dead.reclaimableBytes || !(await this.#compaction.freeSegment()))
+        if (missingBytes > this.#dead.reclaimableBytes || !(await this.#compaction.freeSegment())) {
           return false;
+        }
       }
     });
   }

@@ -81,7 +81,7 @@ export class Repair extends Chore {
   readonly #ranges = new CheckedRanges();
   #retryDueMs = Number.POSITIVE_INFINITY;
   readonly #progress = new WalkProgress();
-  /** Of the last walk that has begun. Its blocks are spread evenly, and so are the missing copies. */
+  /** Of the last walk. Missing copies are spread evenly over the identifiers. */
   #job: JobProgress | undefined;
   /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
   #ownersExpected = 1;

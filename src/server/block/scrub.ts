@@ -177,8 +177,9 @@ export class Scrub extends Chore {
   async #check({ blocks, next }: DiskPage, pass: ScrubPass): Promise<void> {
     const { local, scrubPace } = this.#c;
     // A page of deleted blocks has cost a read too.
-    if (blocks.length === 0 && next !== undefined)
+    if (blocks.length === 0 && next !== undefined) {
       await scrubTurn(scrubPace, SCRUB_EMPTY_PAGE_BYTES, this.signal);
+    }
     for (const { id, length } of blocks) {
       await scrubTurn(scrubPace, length, this.signal);
       this.signal.throwIfAborted();

@@ -3,7 +3,9 @@ import { describe, it, type TestContext } from 'node:test';
 import { runGc } from '../../../src/cli/commands/gc.ts';
 import {
   GarbageOfCluster,
+  GarbageOfNode,
   GarbageReply,
+  type GarbageRequest,
   RaftStatus,
   ServerStatus,
 } from '../../../src/gen/ringfs/v1/admin.ts';
@@ -16,7 +18,8 @@ const NONE = new Uint8Array(0);
 async function serveLeader(
   t: TestContext,
   { term, ...status }: Partial<ServerStatus> & { readonly term: number },
-  onGarbage: () => void = () => {},
+  onGarbage: (request: GarbageRequest) => unknown = () => {},
+  nodeAfter: () => GarbageOfNode | undefined = () => undefined,
 ): Promise<string> {
   const server = new GrpcServer({ logger: new RecordingLogger() });
   t.after(() => server.close());
@@ -30,9 +33,9 @@ async function serveLeader(
       health: 'ok',
       raft: { ...RaftStatus.decode(NONE), role: 'leader', term },
     }),
-    garbage: async () => {
-      onGarbage();
-      return { ...GarbageReply.decode(NONE), cluster: GarbageOfCluster.decode(NONE) };
+    garbage: async (request) => {
+      onGarbage(request);
+      return { ...GarbageReply.decode(NONE), cluster: GarbageOfCluster.decode(NONE), node: nodeAfter() };
     },
     changeMembers: unexpected,
     upgrade: unexpected,
@@ -63,6 +66,24 @@ describe('ringfs gc', () => {
     const write = t.mock.method(process.stderr, 'write', () => true);
     await runGc([address], { json: true });
     assert.match(write.mock.calls.map((call) => call.arguments[0]).join(), /left out.*s2/);
+  });
+
+  it('waits in further calls for a node that still frees space, and deletes history only once', async (t) => {
+    const calls: unknown[][] = [];
+    const address = await serveLeader(
+      t,
+      { id: 's1', term: 1 },
+      ({ resumes, historyMs }) => calls.push([resumes, historyMs]),
+      () => ({ ...GarbageOfNode.decode(NONE), id: 's1', unfinished: calls.length < 3 }),
+    );
+    const write = t.mock.method(process.stderr, 'write', () => true);
+    await runGc([address], { json: true, history: 0 });
+    assert.deepEqual(calls, [
+      [undefined, 0],
+      [true, undefined],
+      [true, undefined],
+    ]);
+    assert.match(write.mock.calls.map((call) => call.arguments[0]).join(), /being freed on s1/);
   });
 
   it('begins with the leader of the highest term, not with a deposed one', async (t) => {

@@ -53,8 +53,9 @@ describe('a store with many segments', () => {
   it('finds a damaged one in its turn, and then all others at once', async (t) => {
     const fixture = await aged(t);
     const store = await fixture.open();
-    for (const segment of [2 * INSPECTED_SEGMENTS + 1, SEGMENTS - 2])
+    for (const segment of [2 * INSPECTED_SEGMENTS + 1, SEGMENTS - 2]) {
       await flipByte(fixture.path(segment), 40);
+    }
     const counts: number[] = [];
     while (counts.length < 3) counts.push(await store.inspect(100).then(() => setAside(store)));
     assert.deepEqual(counts, [0, 0, 2]);
