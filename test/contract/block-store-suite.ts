@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../src/base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../src/base/limits.ts';
+import { DiskCursor } from '../../src/gen/ringfs/v1/block.ts';
 import type { BlockStore } from '../../src/ports/block-store.ts';
 import type { OpenStoreFiles } from '../../src/ports/store-files.ts';
 import {
@@ -42,6 +43,29 @@ export function blockStoreContract(name: string, makeFixture: () => Promise<Bloc
       assert.deepEqual(new Uint8Array((await contentIn(store, id))!), data);
       await store.close();
     });
+
+    check(
+      'lists its blocks in the order of their puts, from a cursor that a job has stored',
+      async (fixture) => {
+        const store = await fixture.open();
+        const blocks = testBlocks(7);
+        for (const block of blocks) await store.put(block);
+        await store.delete(blocks[1]!.id);
+        const listed: BlockId[] = [];
+        for (;;) {
+          const position = await store.position('job');
+          const page = await store.listInDiskOrder(position && DiskCursor.decode(position), 2);
+          listed.push(...page.blocks.map(({ id }) => id));
+          if (page.next === undefined) break;
+          await store.setPosition('job', DiskCursor.encode(page.next).finish());
+        }
+        assert.deepEqual(
+          listed,
+          blocks.toSpliced(1, 1).map(({ id }) => id),
+        );
+        await store.close();
+      },
+    );
 
     check('stores the empty block and the largest', async (fixture) => {
       const store = await fixture.open();
