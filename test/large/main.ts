@@ -31,7 +31,7 @@ for (const job of JOBS.filter(({ name }) => positionals.length === 0 || position
   const steps: (Step & { readonly size: number })[] = [];
   for (const size of [1, 10].map((factor) => factor * Math.ceil(scale * job.size))) {
     for await (const step of job.run(size)) {
-      console.error(`${job.name}: ${step.name} with ${size} ${job.unit} has ended`);
+      console.error(`${job.name}: ${step.name} with ${size} ${job.unit} took ${step.peakMib} MiB`);
       steps.push({ ...step, size });
     }
   }
