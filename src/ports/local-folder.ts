@@ -57,6 +57,11 @@ export interface EntryAttributes {
   readonly mtimeMs: number;
 }
 
+export interface ReadOptions {
+  /** A hole comes as zeros. */
+  readonly fillsHoles?: boolean;
+}
+
 /** A complete file without a name in the folder. */
 export interface StagedFile {
   readonly id: string;
@@ -99,7 +104,7 @@ export interface LocalFolder {
    * The content of a file. It is durable when the last part has been read. Throws LocalChanged if
    * it changes before that.
    */
-  read(path: string, expected: string): AsyncIterable<Part>;
+  read(path: string, expected: string, options?: ReadOptions): AsyncIterable<Part>;
   /** Up to `length` bytes of a file, in whatever state it is. The caller checks them. */
   readPart(path: string, offset: number, length: number): Promise<Uint8Array>;
   /** Stores a complete file for `path`, without a name in the folder yet. */

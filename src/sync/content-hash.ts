@@ -1,12 +1,10 @@
 import { createHash, type Hash } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import { MIB } from '../base/limits.ts';
+import { assert } from '../base/assert.ts';
 import { Hole, type Part, type Parts } from '../base/parts.ts';
-import { isZeros, ZERO_CELL, ZERO_CELL_BYTES } from '../content/zeros.ts';
+import { isZeros, ZERO_CELL, ZERO_CELL_BYTES } from '../base/zeros.ts';
+import type { ReadOptions } from '../ports/local-folder.ts';
 
 const SPARSE_PREFIX = 'sparse:';
-/** The session of the sync needs the event loop also while a long hole is hashed. */
-const ZEROS_PER_TURN_BYTES = 16 * MIB;
 
 /**
  * The hash that the index has of a content (FORMAT.md). It leaves out each cell that has only
@@ -29,7 +27,7 @@ export class ContentHash {
       const isLongHole = part instanceof Hole && inCell === 0 && left >= ZERO_CELL_BYTES;
       const length = isLongHole ? left - (left % ZERO_CELL_BYTES) : Math.min(left, ZERO_CELL_BYTES - inCell);
       const data = part instanceof Hole ? ZERO_CELL.subarray(0, length) : part.subarray(at, at + length);
-      if (this.#mayBeLeftOut && !isZeros(data)) {
+      if (this.#mayBeLeftOut && !(part instanceof Hole || isZeros(data))) {
         this.#mayBeLeftOut = false;
         if (inCell > 0) this.#data.update(ZERO_CELL.subarray(0, inCell));
       }
@@ -70,38 +68,31 @@ export async function hashOf(content: Parts): Promise<string> {
 
 /**
  * The hashes of the rows that a local file may equal. A row of 0.4.0 has the plain SHA-256 also of
- * content with zeros. So holes are hashed byte by byte if a row has a plain hash. That row is of the
- * same size, and so the work is at most what the row has cost.
+ * content with zeros. So holes are read as zeros if a row has a plain hash. That row has the same
+ * size, so the work is at most what the row has cost.
  */
 export class KnownHashes {
   #sparse: Set<string> | undefined;
   #hasPlain = false;
 
   add(hash: string | undefined): this {
-    if (hash?.startsWith(SPARSE_PREFIX) === true)
+    if (hash?.startsWith(SPARSE_PREFIX) === true) {
       this.#sparse = (this.#sparse ?? new Set<string>()).add(hash);
-    else this.#hasPlain = true;
+    } else this.#hasPlain = true;
     return this;
   }
 
   /** One of the hashes if the content has it, and otherwise none of them. */
-  async hashOf(read: () => Parts): Promise<string> {
+  async hashOf(read: (options?: ReadOptions) => Parts): Promise<string> {
     if (this.#sparse !== undefined) {
       const hash = await hashOf(read());
       if (!this.#hasPlain || this.#sparse.has(hash) || !hash.startsWith(SPARSE_PREFIX)) return hash;
     }
     const plain = createHash('sha256');
-    for await (const part of read()) {
-      if (part instanceof Hole) await addZeros(plain, part.length);
-      else plain.update(part);
+    for await (const part of read({ fillsHoles: true })) {
+      assert(!(part instanceof Hole), 'holes are filled');
+      plain.update(part);
     }
     return plain.digest('hex');
-  }
-}
-
-async function addZeros(hash: Hash, length: number): Promise<void> {
-  for (let at = 0; at < length; at += ZERO_CELL_BYTES) {
-    hash.update(ZERO_CELL.subarray(0, length - at));
-    if (at % ZEROS_PER_TURN_BYTES === 0 && at > 0) await nextTurn();
   }
 }

@@ -114,8 +114,9 @@ async function readRemote(files: Files | undefined, path: string): Promise<Uint8
   if (files === undefined || !(await files.exists(path))) return undefined;
   const { type, size } = await files.stat(path);
   if (type !== 'file') return undefined;
-  if (size > IGNORE_FILE_BYTES_MAX)
+  if (size > IGNORE_FILE_BYTES_MAX) {
     throw new FsError('EFBIG', `it has more than ${IGNORE_FILE_BYTES_MAX} bytes`);
+  }
   return await files.readFile(path);
 }
 

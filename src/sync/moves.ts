@@ -26,8 +26,9 @@ export interface Move {
 export function filesToHash(local: LocalTree, synced: SyncedTree): [path: string, known: KnownHashes][] {
   const goneBySize = new Map<number, KnownHashes>();
   for (const [path, { type, size, hash }] of synced) {
-    if (type === 'file' && size > 0 && !local.has(path))
+    if (type === 'file' && size > 0 && !local.has(path)) {
       getOrInsert(goneBySize, size, () => new KnownHashes()).add(hash);
+    }
   }
   const files: [string, KnownHashes][] = [];
   for (const [path, entry] of local) {

@@ -79,8 +79,9 @@ async function readText({ files, local }: Components, side: Side, path: string):
     if (bytes === undefined) throw new LocalChanged(path);
     return textOf(bytes);
   }
-  if ((await files.stat(path)).size > PACKED_REFS_BYTES_MAX)
+  if ((await files.stat(path)).size > PACKED_REFS_BYTES_MAX) {
     throw new FsError('EFBIG', `it has more than ${PACKED_REFS_BYTES_MAX} bytes`);
+  }
   return await files.readText(path);
 }
 

@@ -218,7 +218,7 @@ class Scanner {
       const entry = this.#local.get(path)!;
       const settled = entry.settled || local.isSettled(entry.mtimeMs);
       try {
-        const hash = await known.hashOf(() => local.read(path, entry.stamp));
+        const hash = await known.hashOf((options) => local.read(path, entry.stamp, options));
         this.#local.set(path, { ...entry, settled, hash });
       } catch (thrown) {
         // Without a hash, an unchanged file would look changed, and cause a false conflict.

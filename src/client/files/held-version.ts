@@ -89,7 +89,7 @@ export class HeldVersion {
     }
   }
 
-  /** The spans within `whole` that are no holes. Throws EAGAIN if a change has made that unknown. */
+  /** The spans within `whole` that are no holes. Throws EAGAIN if a change hides them. */
   async *data(whole: Span): AsyncGenerator<Span, void> {
     const { tree, ctx, ino } = this.#file;
     for (let index = chunkOf(whole.from); chunkStart(index) < whole.to; ) {
@@ -97,8 +97,9 @@ export class HeldVersion {
       const row = isHeld ? this.#chunks.get(index) : await this.#row(index);
       index++;
       if (!isHeld && (row === undefined || row.version > this.attr.version)) {
-        if (row === undefined)
+        if (row === undefined) {
           index = (await tree.meta.nextChunk(ino, index, ctx.signal)) ?? chunkOf(whole.to) + 1;
+        }
         if (!(await this.isCurrent())) throw changed();
       }
       for (const { offset, length } of extentsIn(row?.extents ?? [], whole.from, whole.to)) {

@@ -104,8 +104,9 @@ export async function resolve(
     const attr = await (last && !isWay ? lookupName : lookupOnWay)(meta, entry.parent, name, signal);
     const follows = followLinks && (!last || followLast || path.directory);
     if (follows && attr !== undefined && isSymlink(attr)) {
-      if (++followed > SYMLINKS_FOLLOWED_MAX)
+      if (++followed > SYMLINKS_FOLLOWED_MAX) {
         throw new FsError('ELOOP', `the path has more than ${SYMLINKS_FOLLOWED_MAX} symbolic links`);
+      }
       const target = attr.symlinkTarget;
       // Only a link of the past that the user may not read has no target.
       if (target.length === 0) throw new FsError('EACCES');

@@ -96,8 +96,8 @@ export function suspendClients(rows: Rows, index: number): void {
 }
 
 /**
- * The clients, in no order. With `known`, shelves that have these versions are left out. A shelf may
- * be newer than its version says. Then the next call reads it again.
+ * The clients, in no order. With `known`, shelves that have these versions are left out. A shelf
+ * may be newer than its version says. Then the next call reads it again.
  */
 export const readClients = (source: RowSource, known?: Shelves): Promise<ClientList> =>
   readShelves(source, (shelves) => changedShelves(shelves, known));

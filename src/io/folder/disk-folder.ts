@@ -26,6 +26,7 @@ import {
   LocalChanged,
   type LocalEntry,
   type LocalFolder,
+  type ReadOptions,
   type Replaced,
   STATE_DIRECTORY,
   type StagedFile,
@@ -139,17 +140,18 @@ export class DiskFolder implements LocalFolder {
     try {
       const stats = await file.stat();
       if (!stats.isFile()) return undefined;
-      if (stats.size > bytesMax)
+      if (stats.size > bytesMax) {
         throw Object.assign(new Error(`it has more than ${bytesMax} bytes`), { code: 'EFBIG' });
+      }
       return await file.readFile();
     } finally {
       await file.close();
     }
   }
 
-  async *read(relative: string, expected: string): AsyncGenerator<Part, void> {
+  async *read(relative: string, expected: string, options: ReadOptions = {}): AsyncGenerator<Part, void> {
     const { parent, absolute } = this.#check(relative, expected);
-    yield* readDurably(await this.#callsIn(parent), absolute, (stats) => {
+    yield* readDurably(await this.#callsIn(parent), absolute, options, (stats) => {
       if (stampOf(stats) !== expected) throw new LocalChanged(relative);
     });
   }

@@ -2,9 +2,9 @@ import { type BigIntStats, constants, fdatasync, fsync, read, rmSync } from 'nod
 import { promisify } from 'node:util';
 import { utimesSeconds } from '../../base/instant.ts';
 import { type Part, type Parts, writeParts } from '../../base/parts.ts';
-import type { EntryAttributes } from '../../ports/local-folder.ts';
+import type { EntryAttributes, ReadOptions } from '../../ports/local-folder.ts';
 import type { DiskCalls } from '../os/disk-calls.ts';
-import { localParts, localTarget } from '../os/local-parts.ts';
+import { dataIn, localParts, localTarget } from '../os/local-parts.ts';
 import { unlessCode } from '../os/system-errors.ts';
 
 /** These calls wait for the device on every file system, so they use the thread pool. */
@@ -22,13 +22,17 @@ export const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
 export async function* readDurably(
   disk: DiskCalls,
   file: string,
+  { fillsHoles = false }: ReadOptions,
   check: (stats: BigIntStats) => void,
 ): AsyncGenerator<Part, void> {
   const descriptor = await disk.open(file, READ | constants.O_NOFOLLOW);
   try {
     const stats = await disk.fstat(descriptor);
     check(stats);
-    yield* localParts({ fd: descriptor, size: stats.size, blocks: stats.blocks });
+    const { size, blocks } = stats;
+    yield* fillsHoles
+      ? dataIn(descriptor, Number(size), 0, Number.POSITIVE_INFINITY)
+      : localParts({ fd: descriptor, size, blocks });
     check(await disk.fstat(descriptor));
     // After a power failure, an emptied file would look like a change, and replace the good copy.
     await fdatasyncAsync(descriptor).catch(unlessCode(...CANNOT_SYNC));

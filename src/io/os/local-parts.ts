@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { unless } from '../../base/errno.ts';
 import { MIB } from '../../base/limits.ts';
 import { Hole, type Part, type PartTarget } from '../../base/parts.ts';
-import { isZeros, ZERO_CELL_BYTES } from '../../content/zeros.ts';
+import { isZeros, ZERO_CELL_BYTES } from '../../base/zeros.ts';
 import type { DiskCalls } from './disk-calls.ts';
 import { seek } from './file-calls.ts';
 
@@ -93,8 +93,8 @@ async function* soughtParts(
   }
 }
 
-/** Goes on beyond `size` if the file has grown. */
-async function* dataIn(
+/** The bytes in [start, end), also those of holes. Goes on beyond `size` if the file has grown. */
+export async function* dataIn(
   fd: number,
   size: number,
   start: number,

@@ -53,8 +53,9 @@ export function firstOf<R extends Rank>(
       { run, at },
     );
   };
-  for (const run of runs)
+  for (const run of runs) {
     add(run, after === undefined ? 0 : firstIndexWhere(run, (rank) => compare(rank, after) > 0));
+  }
   const first: R[] = [];
   for (let head = heads.pop(); head !== undefined && first.length < count; head = heads.pop()) {
     first.push(head.run[head.at]!);

@@ -209,8 +209,9 @@ export class MemoryFolder implements LocalFolder {
 
   async stage(_path: string, content: Parts, attributes: EntryAttributes): Promise<StagedFile> {
     const parts: Uint8Array[] = [];
-    for await (const part of content)
+    for await (const part of content) {
       parts.push(part instanceof Hole ? new Uint8Array(part.length) : part.slice());
+    }
     const id = String(++this.#changes);
     this.#staged.set(id, { content: Buffer.concat(parts).toString(), attributes });
     return { id };

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { type Account, grantOf } from '../../../src/core/access/grant.ts';
 import { LiveGroups } from '../../../src/daemon/gateway/live-groups.ts';
 import { GroupKeeper } from '../../../src/daemon/group-keeper.ts';
-import { ACCOUNT_AGE_MS } from '../../../src/daemon/limits.ts';
+import { ACCOUNT_AGE_MS, GROUPS_PEOPLE_PER_ROUND_MAX } from '../../../src/daemon/limits.ts';
 import type { ClientRights } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../src/io/log/pino-logger.ts';
 import { failureOf } from '../../../src/protocols/http/errors.ts';
@@ -146,4 +146,28 @@ describe('the stored groups of a person', () => {
       assert.deepEqual(await settle(), [[8, 20], 0]);
     }
   });
+});
+
+it('the groups of many people are compared in turns, also if a round fails', async () => {
+  const people = Array.from({ length: GROUPS_PEOPLE_PER_ROUND_MAX + 1 }, (_, i) => ({
+    ...ALICE,
+    name: `p${i}`,
+    account: `p${i}`,
+  }));
+  const asked: (readonly string[])[] = [];
+  const accountsOf = async (names: readonly string[]): Promise<never> => {
+    asked.push(names);
+    throw new Error('no answer');
+  };
+  const parts = { timers: new SteppedTimers(), logger: new RecordingLogger(), accountsOf };
+  const keeper = new GroupKeeper(
+    { ...parts, clients: async () => people, store: async () => undefined },
+    's1',
+  );
+  for (let round = 0; round < 3; round++) await assert.rejects(keeper.round());
+  assert.deepEqual(
+    asked.map(({ length }) => length),
+    [people.length - 1, 1, people.length - 1],
+  );
+  assert.equal(new Set(asked.flat()).size, people.length);
 });

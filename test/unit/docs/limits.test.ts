@@ -40,7 +40,9 @@ const numbersIn = (text: string): number[] =>
 
 describe('the limits', () => {
   it('are in the manual', () => {
-    const lines = readFileSync('SEMANTICS.md', 'utf8').split('## Limits')[1]!.split('\n');
+    const lines = readFileSync(new URL('../../../../SEMANTICS.md', import.meta.url), 'utf8')
+      .split('## Limits')[1]!
+      .split('\n');
     for (const [what, wanted] of Object.entries(ROWS)) {
       const cell = lines.find((line) => line.startsWith(`| ${what}`))?.split('|')[2] ?? '';
       assert.deepEqual(numbersIn(cell).slice(0, wanted.length), wanted, what);

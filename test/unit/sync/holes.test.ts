@@ -52,8 +52,9 @@ function assertHolds(file: string, size: number, places: readonly number[]): voi
   assert.equal(stats.size, size);
   assert.ok(stats.blocks * 512 < MIB, `${stats.blocks} blocks`);
   const [fd, found] = [openSync(file, 'r'), Buffer.alloc(DATA.length)];
-  for (const at of places)
+  for (const at of places) {
     assert.ok(readSync(fd, found, 0, found.length, at) === found.length && found.equals(DATA));
+  }
   closeSync(fd);
 }
 

@@ -39,8 +39,9 @@ export async function* treeFiles(
 
 export async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<readonly Extent[]> {
   const extents: Extent[] = [];
-  for await (const chunk of chunksOf(client.tree, { ino, size, allocatedBytes: size }))
+  for await (const chunk of chunksOf(client.tree, { ino, size, allocatedBytes: size })) {
     extents.push(...chunk.extents);
+  }
   return extents;
 }
 

@@ -2,11 +2,11 @@ import { type FileHandle, open } from 'node:fs/promises';
 import type { Session } from '../../../admin/file-session.ts';
 import { equalBytes, toHex } from '../../../base/bytes.ts';
 import { Hole } from '../../../base/parts.ts';
+import { isZeros } from '../../../base/zeros.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { FilePath } from '../../../client/files/files.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { hashBlock } from '../../../content/block-hash.ts';
-import { isZeros } from '../../../content/zeros.ts';
 import { localParts } from '../../../io/os/local-parts.ts';
 import { extentsOf } from './cluster-files.ts';
 

@@ -63,8 +63,9 @@ export async function symlink(
   target: Uint8Array,
 ): Promise<Attr> {
   if (target.length === 0) throw new FsError('ENOENT', 'empty target');
-  if (target.length > SYMLINK_TARGET_BYTES_MAX)
+  if (target.length > SYMLINK_TARGET_BYTES_MAX) {
     throw new FsError('ENAMETOOLONG', `the target of a link has at most ${SYMLINK_TARGET_BYTES_MAX} bytes`);
+  }
   return await makeNode(ctx, { parent, name, mode: S_IFLNK | 0o777, symlinkTarget: target });
 }
 

@@ -26,8 +26,9 @@ function checkName(name: Uint8Array): void {
 /** Throws as `checkName` does, and E2BIG. */
 export function checkXattr(name: Uint8Array, value: Uint8Array): void {
   checkName(name);
-  if (value.length > XATTR_VALUE_BYTES_MAX)
+  if (value.length > XATTR_VALUE_BYTES_MAX) {
     throw new FsError('E2BIG', `an extended attribute has at most ${XATTR_VALUE_BYTES_MAX} bytes`);
+  }
 }
 
 export async function getxattr(

@@ -26,8 +26,9 @@ export class SnapshotSearch<S extends Pick<Snapshot, 'moment' | 'root'>> {
 
   constructor(source: RowSource, snapshots: readonly S[]) {
     this.#snapshots = snapshots.toSorted((a, b) => a.moment - b.moment);
-    for (const [at, { root }] of this.#snapshots.entries())
+    for (const [at, { root }] of this.#snapshots.entries()) {
       getOrInsert(this.#byRoot, root, () => []).push(at);
+    }
     this.#places = new Places(
       source,
       this.#snapshots.map(({ moment }) => moment),

@@ -56,8 +56,9 @@ export function createSnapshot(rows: Rows, index: number, snapshot: Snapshot): A
   if (isUnfinished(mirrorOf(rows))) return refused(index, 'EBUSY', UNFINISHED);
   if (!isNamedDirectory(rows, root)) return refused(index, 'ENOENT', 'the directory was removed');
   const { snapshots } = historyOf(rows);
-  if (snapshots >= SNAPSHOTS_MAX)
+  if (snapshots >= SNAPSHOTS_MAX) {
     return refused(index, 'ENOSPC', `a cluster has at most ${SNAPSHOTS_MAX} snapshots`);
+  }
   rows.write(snapshotKey(name), SNAPSHOT, { ...snapshot, request: request.slice(), moment: index });
   changeHistory(rows, index, { snapshots: snapshots + 1, lastMoment: index });
   return done(index, index);
@@ -84,8 +85,9 @@ export function setSchedule(rows: Rows, index: number, schedule: Schedule): Appl
     return refused(index, 'EEXIST', `the schedule ${name} is for another directory, which was ${known.path}`);
   }
   const schedules = historyOf(rows).schedules + Number(known === undefined);
-  if (schedules > SCHEDULES_MAX)
+  if (schedules > SCHEDULES_MAX) {
     return refused(index, 'ENOSPC', `a cluster has at most ${SCHEDULES_MAX} schedules`);
+  }
   rows.write(scheduleKey(name), SCHEDULE, schedule);
   changeHistory(rows, index, { schedules });
   return done(index);

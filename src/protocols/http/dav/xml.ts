@@ -62,10 +62,12 @@ const LIMITS: XmlLimits = {
   depthMax: DAV_XML_DEPTH_MAX,
   nodesMax: DAV_XML_NODES_MAX,
   checkName({ ns, name }) {
-    if (ns.length > DAV_XML_NAME_LENGTH_MAX)
+    if (ns.length > DAV_XML_NAME_LENGTH_MAX) {
       throw new Error(`a namespace has more than ${DAV_XML_NAME_LENGTH_MAX} characters`);
-    if (name.length > DAV_XML_NAME_LENGTH_MAX)
+    }
+    if (name.length > DAV_XML_NAME_LENGTH_MAX) {
       throw new Error(`a name has more than ${DAV_XML_NAME_LENGTH_MAX} characters`);
+    }
     if (!LOCAL_NAME.test(name)) throw new Error('a name is not valid');
   },
 };

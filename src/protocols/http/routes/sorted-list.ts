@@ -22,7 +22,7 @@ import { bytesOfRun, type Comparison, firstOf, type Order, type Rank } from '../
 
 /**
  * A directory in the order of a column, directories first. The cluster keeps only the order of the
- * names. So a first page reads the whole directory, and later pages use the order that it has found.
+ * names. So a first page reads the whole directory, and later pages use the order that it found.
  * An order by name serves first pages too, until a name changes.
  */
 
@@ -132,7 +132,7 @@ function rankOf({ name, type, attr, usage }: Listed, { columnOf }: Wanted): Rank
   return { group: type === S_IFDIR ? 0 : 1, value, binary, text: text === binary ? binary : text, type };
 }
 
-/** The entries are read anew. So they have their present attributes, and removed ones are absent. */
+/** The entries are read anew. So their attributes are fresh, and removed ones are absent. */
 async function pageOf(
   order: Order,
   meta: TreeMeta,

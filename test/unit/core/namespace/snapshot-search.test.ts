@@ -60,8 +60,9 @@ function randomScene(random: Random): Scene {
   };
   const link = (ino: number, parent: number): void => {
     const name = `n${count++}`;
-    if (scene.commit([op.link(ino, parent, name)]).result.body?.$case === 'ok')
+    if (scene.commit([op.link(ino, parent, name)]).result.body?.$case === 'ok') {
       names.push({ ino, parent, name });
+    }
   };
   while (directories.length < 7) directories.push(add(op.mkdir));
   const steps = [
@@ -96,8 +97,9 @@ async function allThatHave(
 ): Promise<Scope[]> {
   const found: Scope[] = [];
   for (const snapshot of snapshots) {
-    if (covers(row, snapshot.moment) && (await scopes.has(snapshot, row.ino, ifUnknown)))
+    if (covers(row, snapshot.moment) && (await scopes.has(snapshot, row.ino, ifUnknown))) {
       found.push(snapshot);
+    }
   }
   return found;
 }

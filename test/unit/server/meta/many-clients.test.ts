@@ -88,12 +88,12 @@ describe('many clients', () => {
         const wanted = [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map((entry) => entry.join(' '));
         assert.deepEqual(keysOf(replica), wanted);
         assert.equal(replica.shelves?.count ?? model.size, model.size);
-        do
+        do {
           node = new ClientTable(
             ClientList.decode(ClientList.encode(replica.since(node.shelves, 100)).finish()),
             node,
           );
-        while (!node.isWhole && random.below(8) > 0);
+        } while (!node.isWhole && random.below(8) > 0);
         if (node.isWhole) assert.deepEqual(keysOf(node), wanted);
       }
       assert.deepEqual(replica.since(replica.shelves, 100).clients, []);

@@ -48,8 +48,9 @@ export function decodeProperties(value: Uint8Array | undefined): XmlElement[] {
 export function valueOfProperties(properties: readonly XmlElement[]): Uint8Array {
   const byName = new Map(properties.map((one) => [keyOf(one), one]));
   const value = Buffer.from(JSON.stringify([...byName.values()]));
-  if (value.length > XATTR_VALUE_BYTES_MAX)
+  if (value.length > XATTR_VALUE_BYTES_MAX) {
     throw new FsError('ENOSPC', `the properties of a file have at most ${XATTR_VALUE_BYTES_MAX} bytes`);
+  }
   return value;
 }
 
