@@ -8,6 +8,7 @@ import type { ClientRights } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../src/io/log/pino-logger.ts';
 import { failureOf } from '../../../src/protocols/http/errors.ts';
 import { SteppedTimers } from '../../support/clock/stepped-timers.ts';
+import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 const ALICE: ClientRights = {
   ...{ name: 'alice', keyId: '', readOnly: false, added: undefined },
