@@ -54,8 +54,8 @@ interface Cells {
 }
 
 /**
- * The digests of an index, from the remembered sums of its cells. A change only makes the sum of its
- * cell invalid, and the next digest lists that cell again. So no sum can drift away from the index.
+ * The digests of an index, from the remembered sums of its cells. A change only makes the sum of
+ * its cell invalid, and the next digest lists that cell again. So no sum can drift from the index.
  */
 export class RangeDigests {
   readonly #index: Pick<BlockStore, 'list'>;
@@ -106,7 +106,7 @@ export class RangeDigests {
     });
   }
 
-  /** Renews the invalid sums in a row from the cell `first` on, below `end`. Returns the next cell. */
+  /** Renews a row of invalid sums from the cell `first` on, below `end`. Returns the next cell. */
   async #list(
     cells: Cells,
     first: number,

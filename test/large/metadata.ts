@@ -7,7 +7,7 @@ import type { Job } from './job.ts';
 const DIRECTORIES_PER_SNAPSHOT = 10;
 const CHURNED_DIRECTORIES = 10;
 
-/** One server with empty files, a snapshot for each 10,000 of them, and removed ones in its history. */
+/** One server with empty files, a snapshot for each 10,000, and removed files in its history. */
 export const METADATA: Job = {
   name: 'metadata',
   size: 1_000_000,
@@ -19,8 +19,9 @@ export const METADATA: Job = {
     yield await cluster.step('commit the files', () =>
       cluster.withClient((client) =>
         fill(client, size, async (at) => {
-          if (at % DIRECTORIES_PER_SNAPSHOT === 0)
+          if (at % DIRECTORIES_PER_SNAPSHOT === 0) {
             await cluster.run('snapshot', 'create', `//d${at}`, `s${at}`);
+          }
         }),
       ),
     );

@@ -7,7 +7,7 @@ import { RINGFS_SCRIPT } from '../support/processes/test-cluster.ts';
 
 const [HTTP_PORT, S3_PORT, REDIS_PORT] = [8080, 9000, 6379];
 
-/** Writes the gateway's secrets, and returns its command. `data` is one folder, seen from two sides. */
+/** Writes the gateway's secrets, and returns its command. `data` is one folder by two paths. */
 export function gatewayArgs(
   host: string,
   servers: string,

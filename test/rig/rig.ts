@@ -299,7 +299,7 @@ export class Rig {
     return `http://${this.#addressAt(node, STORE_PORT)}`;
   }
 
-  /** Starts a spare machine as a gateway. Returns how the operator's machine reaches all interfaces. */
+  /** Starts a spare machine as a gateway. Returns how the operator reaches all interfaces. */
   async startGateway(node: string): Promise<Access> {
     this.#gateway = node;
     await this.start(node);

@@ -39,8 +39,8 @@ const REMOVED_MESSAGE =
   'this block node was removed from the cluster; it serves no blocks until an operator adds it again';
 
 /**
- * The interval of reports doubles from this one after the start, and again after the first answer. Servers
- * that start together thus learn soon of their leader, and then of each other.
+ * The interval of reports doubles from this one after the start, and again after the first answer.
+ * Servers that start together thus learn soon of their leader, and then of each other.
  */
 const FIRST_REPORT_INTERVAL_MS = 50;
 

@@ -102,8 +102,9 @@ async function writeAndRead(n: number): Promise<void> {
   if (isWritten !== true) return;
   emit({ kind: 'acknowledged', key: keyOf(n), value: sha256(content) });
   const read = await told(`read by ${from}`, () => reader.get(pathOf(n)));
-  if (read !== undefined && !content.equals(read))
+  if (read !== undefined && !content.equals(read)) {
     wrong(from, `${pathOf(n)} is not what ${into} has written`);
+  }
 }
 
 async function getAndSet(n: number): Promise<void> {

@@ -30,6 +30,7 @@ function parsed(line: readonly string[]): unknown[] {
     command.configureOutput({ writeErr: () => {} }).action(() => {
       seen = [name, command.opts(), command.processedArgs];
     });
+    Reflect.set(command, '_lifeCycleHooks', {});
   }
   // Hooks would look for the cluster.
   Reflect.set(root, '_lifeCycleHooks', {});

@@ -11,14 +11,14 @@ function rig(...args: string[]): { status: number | null; stdout: string; stderr
 }
 
 describe('npm run rig', () => {
-  it('lists every scenario once, and chaos', () => {
+  it('lists every scenario once, then chaos and the soak', () => {
     const { status, stdout } = rig('--list');
     assert.equal(status, 0);
     const names = stdout
       .trim()
       .split('\n')
       .map((line) => line.split(' ')[0]);
-    assert.deepEqual(names, [...SCENARIOS.map(({ name }) => name), 'chaos']);
+    assert.deepEqual(names, [...SCENARIOS.map(({ name }) => name), 'chaos', 'soak']);
     assert.equal(new Set(names).size, names.length);
   });
 

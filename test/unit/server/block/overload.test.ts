@@ -15,8 +15,9 @@ describe('a ring of overloaded nodes', () => {
       overload.isOn = true;
       for (let step = 0; step < 600; step++) {
         await cluster.timers.advance(200);
-        for (const name of NAMES)
+        for (const name of NAMES) {
           assert.deepEqual(cluster.node(name).server.ringNodes(), NAMES, `step ${step}`);
+        }
       }
 
       overload.isOn = false;

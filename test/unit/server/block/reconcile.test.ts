@@ -12,7 +12,7 @@ const INTERVAL_MS = 600_000;
 const RUN = Math.ceil(RECONCILE_RUN_BLOCKS / RECONCILE_PAGE_BLOCKS) * RECONCILE_PAGE_BLOCKS;
 const COPIES = RUN + 10 * RECONCILE_PAGE_BLOCKS;
 
-/** The copies are numbered from 1 on. Each call starts the node anew, and returns what one run reports. */
+/** Copies are numbered from 1. Each call starts the node anew, and returns what one run reports. */
 function node() {
   const store = new MemoryBlockStore();
   const numberOf = (id: string) => Number.parseInt(id, 16);
