@@ -1,4 +1,5 @@
 import { type Deferred, deferred, Semaphore, TaskGroup } from '../../base/async.ts';
+import { equalBytes } from '../../base/bytes.ts';
 import { MIB } from '../../base/limits.ts';
 import { deadPartMin } from '../../core/space/dead-space.ts';
 import { compactionRates } from '../../core/space/job-rates.ts';
@@ -9,12 +10,13 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { JobPace, JobProgress } from '../../ports/long-job.ts';
 import { DEAD_MIN_EAGER, type DeadSegments } from './dead-segments.ts';
-import type { SegmentFiles } from './files.ts';
-import { hasContent, RECORD_TOUCH, recordSize, SEGMENT_HEADER_BYTES } from './format.ts';
+import { headerBytesOf, type SegmentFiles, withSegment } from './files.ts';
+import { decodeSegmentHeader, hasContent, RECORD_TOUCH, recordSize, SEGMENT_HEADER_BYTES } from './format.ts';
 import type { InspectedStore } from './inspection.ts';
 import { type ScannedRecord, scanSegment } from './scan.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
+import { isOfProcess } from './store-error.ts';
 
 export interface CompactionComponents {
   readonly files: SegmentFiles;
@@ -227,7 +229,12 @@ export class Compaction extends Chore {
     const { files, writer, usage, logger, store } = this.#c;
     await store.retireReaders(segment);
     const bytes = writer.sizes.get(segment) ?? 0;
-    await files.remove(segment);
+    if (await this.#isForeign(segment)) {
+      await files.quarantine(segment);
+      logger.error({ segment }, 'a segment of another store was set aside');
+    } else {
+      await files.remove(segment);
+    }
     // A read with an old index entry may have opened the file meanwhile. It would keep the space.
     await store.retireReaders(segment);
     writer.removed(segment);
@@ -235,6 +242,15 @@ export class Compaction extends Chore {
     this.#c.dead.unreadable.delete(segment);
     this.#tellPuts(true);
     logger.debug({ segment, bytes }, 'deleted a segment');
+  }
+
+  /** A start reads few headers, so it can miss a file that an operator has put here by mistake. */
+  async #isForeign(segment: number): Promise<boolean> {
+    const bytes = await withSegment(this.#c.files, segment, headerBytesOf).catch((error: unknown) => {
+      if (isOfProcess(error)) throw error;
+    });
+    const header = bytes === undefined ? undefined : decodeSegmentHeader(bytes);
+    return header !== undefined && !equalBytes(header.storeId, this.#options.storeId);
   }
 
   async #rewrite(segment: number, hurry: boolean): Promise<void> {

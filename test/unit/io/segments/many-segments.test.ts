@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { mkdir, truncate, writeFile } from 'node:fs/promises';
 import { describe, it, type TestContext } from 'node:test';
 import {
@@ -59,6 +60,21 @@ describe('a store with many segments', () => {
     const counts: number[] = [];
     while (counts.length < 3) counts.push(await store.inspect(100).then(() => setAside(store)));
     assert.deepEqual(counts, [0, 0, 2]);
+    await store.close();
+  });
+
+  it('sets an old segment of another store aside, and deletes its own empty ones', async (t) => {
+    const fixture = await aged(t);
+    const other = { storeId: storeId.map(() => 7), clusterId: 'other', nodeId: 'n1' };
+    await writeFile(fixture.path(3), encodeSegmentHeader({ ...other, segment: 3 }));
+    const store = await fixture.open();
+    for (const { id } of blocks.slice(2, 4)) await store.delete(id);
+    await store.reclaim();
+    assert.deepEqual(
+      [3, 4].filter((segment) => existsSync(fixture.path(segment))),
+      [],
+    );
+    assert.equal(await setAside(store), 1);
     await store.close();
   });
 
