@@ -6,6 +6,9 @@ import type { Cost } from './job.ts';
 const figureOf = (file: string, name: string): number =>
   Number(new RegExp(`${name}:\\s*(\\d+)`).exec(readFileSync(`/proc/self/${file}`, 'latin1'))?.[1]);
 
+/** The calls of the shell script before the exec count for this process too. */
+const [READS_BEFORE, WRITES_BEFORE] = [figureOf('io', 'syscr'), figureOf('io', 'syscw')];
+
 function report(): void {
   const { user, system } = process.cpuUsage();
   const cost: Cost = {
@@ -13,8 +16,8 @@ function report(): void {
     cpuSeconds: (user + system) / 1e6,
     // The peak of getrusage(2) would include that of the parent before the exec.
     peakMib: Math.round(figureOf('status', 'VmHWM') / 1024),
-    reads: figureOf('io', 'syscr'),
-    writes: figureOf('io', 'syscw'),
+    reads: figureOf('io', 'syscr') - READS_BEFORE,
+    writes: figureOf('io', 'syscw') - WRITES_BEFORE,
   };
   writeSync(3, JSON.stringify(cost));
 }
