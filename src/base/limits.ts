@@ -152,8 +152,14 @@ export const RECONCILE_PAGE_BLOCKS = 512;
 export const RECONCILE_PAGE_PAUSE_MS = 100;
 /** Copies that all nodes together name to the leader. A walk over 1 PB then takes ten hours. */
 export const RECONCILE_BLOCKS_PER_SECOND = 20_000;
+/** Ranges in one request for digests. */
+export const DIGESTS_PER_CALL_MAX = 64;
+/** A run of reconciliation ends after so many copies, unless it has found one without a row. */
+export const RECONCILE_RUN_BLOCKS = 50_000;
 /** A block node compares its copies with the rows again after this many graces. */
 export const RECONCILE_INTERVAL_GRACES = 5;
+/** Pause between two reports of a block node to the leader. Each answer has the registry. */
+export const BLOCK_NODE_REPORT_MS = 1_000;
 /** Block nodes in the registry, without removed ones. */
 export const BLOCK_NODES_MAX = 4096;
 /** In a ring up to this size, any work may concern all nodes. A larger one is asked in parts. */
@@ -188,8 +194,10 @@ export const VIRTUAL_NODES_OF_ALL_MAX = BLOCK_NODES_MAX * VIRTUAL_NODES_DEFAULT;
 export const REPLICAS_DEFAULT = 3;
 
 // Clients with keys of their own ------------------------------------------------------------------
-/** All of them are in one row, and every server has the whole list. */
-export const CLIENTS_MAX = 1_000;
+/** Every server and every gateway with logins has the whole list in memory. */
+export const CLIENTS_MAX = 50_000;
+/** The limit below level 7. */
+export const CLIENTS_IN_ONE_ROW_MAX = 1_000;
 
 // Namespace rows ----------------------------------------------------------------------------------
 /**
@@ -200,22 +208,18 @@ export const CLIENTS_MAX = 1_000;
 export const DIRECTORY_WALK_MAX = 4096;
 
 // Block nodes -------------------------------------------------------------------------------------
+/** An attempt to connect to a block node ends after this time. */
+export const BLOCK_CONNECT_TIMEOUT_MS = 1_000;
 /** Identifiers in one HasBlocks or ListBlocks. */
 export const BLOCK_IDS_PER_CALL_MAX = 8192;
 /** Identifiers in one LocateBlocks. Any client may send it, so it must be short work. */
 export const LOCATE_BLOCKS_PER_CALL_MAX = 256;
 
 // Scrubbing ---------------------------------------------------------------------------------------
-/** Rate at which a node reads its blocks again: a small part of what disk and core can do. */
-export const SCRUB_BYTES_PER_SECOND_DEFAULT = 8 * MIB;
-/** Bytes that repair sends while clients are served: a small part of what a disk can do. */
-export const REPAIR_BYTES_PER_SECOND_DEFAULT = 16 * MIB;
 /** Fragments of a node that has been away for this long are rebuilt. */
 export const REBUILD_DELAY_MS_DEFAULT = 900_000;
 /** Identifiers in one VerifyBlocks. Each block is read and hashed before the answer. */
 export const VERIFY_BLOCKS_PER_CALL_MAX = 512;
-/** Pause between two passes over all blocks. */
-export const SCRUB_INTERVAL_MS_DEFAULT = 3_600_000;
 
 // fsck --------------------------------------------------------------------------------------------
 /** Reported contradictions in the metadata. One lost row can cause millions. */

@@ -11,7 +11,8 @@ import { deferred } from '../../src/base/async.ts';
 import { ERRNO } from '../../src/base/errno.ts';
 import { LEVEL_MIN } from '../../src/core/namespace/level.ts';
 import type { AdminCase, BlockBody, BlockCase, MetaCase, PeerRole } from '../../src/core/rules/access.ts';
-import { blockRefusal, ClientTable } from '../../src/core/rules/client-rights.ts';
+import { blockRefusal } from '../../src/core/rules/client-rights.ts';
+import { ClientTable } from '../../src/core/rules/client-table.ts';
 import { ServerStatus } from '../../src/gen/ringfs/v1/admin.ts';
 import { BlockErrorCode, BlockRequest } from '../../src/gen/ringfs/v1/block.ts';
 import { MetaRequest } from '../../src/gen/ringfs/v1/meta.ts';
@@ -101,6 +102,7 @@ const BLOCK: Readonly<Record<BlockCase, string>> = {
   ring: 's',
   delete: 's',
   confirm: 's',
+  digests: 's',
   has: 'sa',
   list: 'sa',
   verify: 'sa',

@@ -42,6 +42,8 @@ export const MEMORY_TABLE = {
   inboxBytes: row(['mount'], 8, 160),
   /** The part of the index of a place that is not in its scratch file. */
   scratchBytes: row(['backup'], 16, 64),
+  /** The orders of sorted listings that a gateway keeps, and those that it is reading. */
+  sortedBytes: row(['gateway'], 0, 64, 2),
   /** Requests that a server has read and not answered. */
   requestBytes: row(['meta', 'block'], 16, 128),
   /** Blocks that a node is storing: once for clients, and once for other nodes. */

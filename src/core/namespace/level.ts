@@ -53,6 +53,8 @@ export const LEVEL = {
   leasedNames: 7,
   /** The same level: each directory has the index of the last change below it. */
   changeMarks: 7,
+  /** The same level: the clients are spread over many rows, so a cluster can have more of them. */
+  shelves: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -59,6 +59,8 @@ export const garbageRequest: Rule<GarbageRequest> = message({
   dryRun: free,
   olderThanMs: free,
   historyMs: free,
+  waitMs: free,
+  resumes: free,
   eraseGarbage: free,
   eraseFilesUpTo: free,
 });
@@ -90,6 +92,7 @@ const nodeChange: Rule<BlockNodesRequest['change']> = optional(
 export const blockNodesRequest: Rule<BlockNodesRequest> = message({
   change: nodeChange,
   trial: nodeChange,
+  waitMs: optional(between(0, 60_000)),
 });
 
 const anId = textUpTo(64);
@@ -133,6 +136,10 @@ const changeRights: Rule<ChangeRights> = message({
 
 export const clientsRequest: Rule<ClientsRequest> = message({
   checksPermissions: free,
+  // The leader only compares these three with what it has.
+  only: free,
+  after: free,
+  known: free,
   change: optional(
     oneOf<NonNullable<ClientsRequest['change']>>({
       add: clientRights,

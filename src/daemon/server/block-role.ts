@@ -1,10 +1,16 @@
 import path from 'node:path';
 import { Backoff } from '../../base/backoff.ts';
-import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
+import {
+  BLOCK_NODE_REPORT_MS,
+  GC_GRACE_MS_DEFAULT,
+  GC_PACE_MS_MAX,
+  RECONCILE_INTERVAL_GRACES,
+} from '../../base/limits.ts';
 import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
-import { ClientTable } from '../../core/rules/client-rights.ts';
+import { ClientTable } from '../../core/rules/client-table.ts';
+import { spaceAfterCompaction } from '../../core/space/dead-space.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { DiskHealth } from '../../gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
@@ -17,6 +23,7 @@ import { systemRandom } from '../../io/os/system-random.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
 import { LOOP_WORKERS } from '../../io/threads/loop-workers.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
+import { ClientWaits } from '../../ports/client-waits.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import { BlockServer } from '../../server/block/block-server.ts';
 import { ClusterPin } from '../../server/block/cluster-pin.ts';
@@ -32,13 +39,8 @@ const REMOVED_MESSAGE =
   'this block node was removed from the cluster; it serves no blocks until an operator adds it again';
 
 /**
- * Interval of the reports of a block node to the metadata cluster. Each answer has the registry of
- * nodes.
- */
-const REPORT_INTERVAL_MS = 1_000;
-/**
- * The interval doubles from this one after the start, and again after the first answer. Servers
- * that start together thus learn soon of their leader, and then of each other.
+ * The interval of reports doubles from this one after the start, and again after the first answer.
+ * Servers that start together thus learn soon of their leader, and then of each other.
  */
 const FIRST_REPORT_INTERVAL_MS = 50;
 
@@ -56,6 +58,7 @@ const newStartId = (): number => systemRandom.below(2 ** 31);
 
 interface Stores {
   readonly store: GuardedStore;
+  readonly waits: ClientWaits;
   readonly pin: ClusterPin;
   readonly tierDisk: TierDisk;
   readonly hadFragments: boolean;
@@ -71,6 +74,7 @@ export class BlockRole {
   readonly #components: RoleComponents;
   readonly #options: ServerOptions;
   readonly #store: GuardedStore;
+  readonly #waits: ClientWaits;
   readonly #pin: ClusterPin;
   readonly #metaServers: KnownServers;
   readonly #membersFile: MembersFile | undefined;
@@ -86,7 +90,7 @@ export class BlockRole {
   /** An operator has removed this node, so it serves no blocks. */
   #removed = false;
   #reportTimer: TimerHandle | undefined;
-  readonly #reportPauses = new Backoff({ minMs: FIRST_REPORT_INTERVAL_MS, maxMs: REPORT_INTERVAL_MS });
+  readonly #reportPauses = new Backoff({ minMs: FIRST_REPORT_INTERVAL_MS, maxMs: BLOCK_NODE_REPORT_MS });
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;
@@ -96,13 +100,14 @@ export class BlockRole {
   private constructor(
     components: RoleComponents,
     options: ServerOptions,
-    { store, pin, tierDisk, hadFragments, membersFile }: Stores,
+    { store, waits, pin, tierDisk, hadFragments, membersFile }: Stores,
   ) {
     this.#tierDisk = tierDisk;
     this.#hadFragments = hadFragments;
     this.#components = components;
     this.#options = options;
     this.#store = store;
+    this.#waits = waits;
     this.#pin = pin;
     // The other servers may have moved. The role meta of this process knows where they are.
     const own = options.roles.includes('meta') ? [options.advertise] : [];
@@ -125,10 +130,11 @@ export class BlockRole {
     const { id, clusterId, data, capacityBytes } = options;
     let role: BlockRole | undefined;
     const share = new PoolShare();
+    const waits = new ClientWaits(timers);
     const open = (onIndexDamaged: (reason: string) => void): Promise<BlockStore> =>
       openBlockStore(
         path.join(data, 'block'),
-        { timers, random: systemRandom, logger, onIndexDamaged, share },
+        { timers, random: systemRandom, logger, onIndexDamaged, share, waits },
         {
           clusterId,
           nodeId: id,
@@ -157,7 +163,7 @@ export class BlockRole {
       { blocks: stats.blocks + Number(hadFragments) },
     );
     const membersFile = options.roles.includes('meta') ? undefined : await openMembersFile(options, logger);
-    role = new BlockRole(components, options, { store, pin, tierDisk, hadFragments, membersFile });
+    role = new BlockRole(components, options, { store, waits, pin, tierDisk, hadFragments, membersFile });
     return role;
   }
 
@@ -268,6 +274,7 @@ export class BlockRole {
         workers: LOOP_WORKERS,
         buffers: BLOCK_BUFFERS,
         reconcile,
+        waits: this.#waits,
         tiers: this.#tierDisk.adapters((request) => this.#formReader.forms(request)),
         timers,
         random,
@@ -312,18 +319,18 @@ export class BlockRole {
   async #report(): Promise<void> {
     const { id, advertise, virtualNodes, replicas, domain } = this.#options;
     const stats = await this.#store.stats();
-    const { fileBytes, capacityBytes, availableBytes, diskAvailableBytes } = stats;
+    const { usedBytes, availableBytes, diskAvailableBytes, lackingBytes } = spaceAfterCompaction(stats);
     const { fragments = 0, bytes: fragmentBytes = 0 } = this.#server.tiers?.held ?? {};
     const blocks = stats.blocks + fragments + Number(this.#hadFragments);
     this.#tierDisk.noteSpace(stats);
-    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes ?? availableBytes };
+    const disk = { id: this.#components.blockDisk.id, availableBytes: diskAvailableBytes };
     const reply = await this.#observer.report(
       {
         id,
         address: advertise,
         virtualNodes,
-        capacityBytes,
-        usedBytes: fileBytes + fragmentBytes,
+        capacityBytes: stats.capacityBytes,
+        usedBytes: usedBytes + fragmentBytes,
         availableBytes,
         domain,
       },
@@ -331,14 +338,15 @@ export class BlockRole {
         ...(await this.#server.registryDetails()),
         ...this.#pin.claim(blocks),
         disk,
-        lackingBytes: stats.lackingBytes,
+        lackingBytes,
         startId: this.#startId,
-        clientsVersion: this.#clients?.list.version,
+        clientsVersion: this.#clients?.isWhole === true ? this.#clients.version : undefined,
+        clientShelves: this.#clients?.shelves,
         health: this.#components.ownHealth.report(),
       },
     );
     if (reply.cluster !== undefined) await this.#pin.accepted(reply.cluster);
-    if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
+    if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients, this.#clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);
     if (mismatch !== undefined) return this.#components.fail(mismatch);
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);

@@ -7,7 +7,7 @@ import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
 import { readLastBackups } from '../../core/namespace/last-backups.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
-import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
+import { readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
   GarbageReply,
@@ -161,8 +161,7 @@ export class ServerProcess implements MetricsSource {
     return new GroupKeeper(
       {
         ...{ timers: this.#timers, logger: this.#logger, accountsOf },
-        clients: async () =>
-          this.#meta === undefined ? [] : (await readClients(this.#meta.replica.state)).clients,
+        clients: async () => (await this.#meta?.server.knownClients()) ?? [],
         store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
       },
       id,
@@ -350,9 +349,9 @@ export class ServerProcess implements MetricsSource {
   async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients'>> {
     const replica = this.#meta?.replica;
     if (replica?.isLeader() !== true) return {};
-    const [lastBackups, { clients }] = await Promise.all([
+    const [lastBackups, clients = []] = await Promise.all([
       readLastBackups(replica.state),
-      readClients(replica.state),
+      this.#meta?.server.knownClients(),
     ]);
     return { lastBackups, suspendedClients: clients.filter(({ suspended }) => suspended === true).length };
   }
@@ -408,19 +407,25 @@ export class ServerProcess implements MetricsSource {
     });
   }
 
-  async #garbage({ dryRun, olderThanMs, historyMs, release }: GarbageRequest): Promise<GarbageReply> {
+  async #garbage(request: GarbageRequest): Promise<GarbageReply> {
+    const { dryRun, olderThanMs, historyMs, release, resumes } = request;
+    if (resumes === true) return { cluster: undefined, node: await this.#garbageOfNode(request) };
     if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
     if (!dryRun) await this.#meta?.server.sweepPast(historyMs);
     const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
     if (releases) await this.#meta?.grace.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);
+    return { cluster, node: await this.#garbageOfNode(request) };
+  }
+
+  async #garbageOfNode(request: GarbageRequest): Promise<GarbageReply['node']> {
     const block = this.#block;
-    if (block === undefined) return { cluster, node: undefined };
-    if (!dryRun) await block.server.reclaim();
+    if (block === undefined) return undefined;
+    const isDone = request.dryRun || (await block.server.reclaim(request));
     const { nodeId: id, blocks, storedBytes, ...info } = await block.server.info();
     const { fileBytes = 0, deadBytes = 0, deletedBlocks = 0, deletedBytes = 0 } = info;
     const node = { id, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes };
-    return { cluster, node };
+    return isDone ? node : { ...node, unfinished: true };
   }
 
   #health(block: NodeInfo | undefined): Health {

@@ -1,5 +1,6 @@
 import { concatBytes, fromHex, toHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { RangeDigests } from '../../content/range-digests.ts';
 import { type BlockEntry, BlockStoreError } from '../../ports/block-store.ts';
 import type { KvStore, KvWrite } from '../../ports/kv-store.ts';
 import { sealRow, unsealRow } from '../rocksdb/row-seal.ts';
@@ -27,11 +28,14 @@ export interface Checkpoint {
 const ENTRY_PREFIX = Uint8Array.of(0x62); // "b"
 const ENTRY_END = Uint8Array.of(0x63);
 const CHECKPOINT_KEY = new TextEncoder().encode('checkpoint');
+const JOB_PREFIX = Uint8Array.of(0x6a); // "j"
+const JOB_END = Uint8Array.of(0x6b);
 const ENTRY_BYTES = 28;
 const CHECKPOINT_BYTES = STORE_ID_BYTES + 32;
 
 /** The place of each block. It can always be built again from the segments. */
 export class BlockIndex {
+  readonly digests: RangeDigests = new RangeDigests(this);
   readonly #kv: KvStore;
   readonly #onDamaged: (reason: string) => Promise<void>;
 
@@ -76,7 +80,11 @@ export class BlockIndex {
       const key = entryKey(id);
       return { type: 'put', key, value: sealRow(key, encodeEntry(entry)) };
     });
-    await this.#kv.write(batch, { sync: false });
+    try {
+      await this.#kv.write(batch, { sync: false });
+    } finally {
+      for (const { id } of changes) this.digests.changed(id);
+    }
   }
 
   async list(after: BlockId | undefined, until: BlockId | undefined, limit: number): Promise<BlockEntry[]> {
@@ -128,11 +136,28 @@ export class BlockIndex {
     await this.#kv.write([{ type: 'put', key: CHECKPOINT_KEY, value: row }], { sync: true });
   }
 
+  /** The stored position of a job. A damaged row counts as none. */
+  async position(job: string): Promise<Uint8Array | undefined> {
+    const row = await this.#kv.get(jobKey(job));
+    return row && unsealRow(jobKey(job), row);
+  }
+
+  /** Not synced. After a crash of the machine, the job repeats a little. */
+  async setPosition(job: string, position: Uint8Array): Promise<void> {
+    const key = jobKey(job);
+    await this.#kv.write([{ type: 'put', key, value: sealRow(key, position) }], { sync: false });
+  }
+
   /** Deletes everything, first the checkpoint: it must never stand in an incomplete index. */
   async clear(): Promise<void> {
     await this.#kv.write([{ type: 'del', key: CHECKPOINT_KEY }], { sync: true });
     await this.#kv.clear({ gte: ENTRY_PREFIX, lt: ENTRY_END });
+    await this.#kv.clear({ gte: JOB_PREFIX, lt: JOB_END });
   }
+}
+
+function jobKey(job: string): Uint8Array {
+  return concatBytes([JOB_PREFIX, new TextEncoder().encode(job)]);
 }
 
 function entryKey(id: BlockId): Uint8Array {

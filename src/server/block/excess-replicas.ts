@@ -1,11 +1,13 @@
 import { fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
+import { pagesOf } from '../../content/id-ranges.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
+import type { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import {
   EXCESS_DROP_PAUSE_BUSY_MS,
@@ -18,18 +20,17 @@ import {
   RING_TICK_MS,
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
-import { OwnersInOrder } from './owners-in-order.ts';
+import { type OwnedRange, OwnersInOrder } from './owners-in-order.ts';
 import { PeerCopies, type PeerCopiesComponents } from './peer-copies.ts';
 import type { RegistryView } from './registry-view.ts';
-import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
-import { pagesOf, pauseAfterWalkMs } from './walk.ts';
+import { pauseAfterWalkMs } from './walk.ts';
 
 export interface ExcessReplicasComponents extends PeerCopiesComponents {
   readonly ring: RingDriver;
   readonly registry: RegistryView;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RepairRate;
+  readonly waits: ClientWaits;
   readonly timers: Timers;
 }
 
@@ -115,7 +116,7 @@ export class ExcessReplicas extends Chore {
 
   /** Resolves with the pause before the next walk. */
   async #walk(): Promise<number> {
-    const { rateLimiter, timers, logger } = this.#c;
+    const { waits, timers, logger } = this.#c;
     const view = this.#view;
     const walkStartMs = timers.nowMs();
     let dropped = 0;
@@ -123,10 +124,12 @@ export class ExcessReplicas extends Chore {
     let droppingMs = 0;
     for await (const candidates of this.#candidates()) {
       const startMs = timers.nowMs();
+      // A drop sends no blocks. The pauses below are its pace.
+      waits.jobWorks();
       const gone = await this.#dropPage(candidates, view);
       dropped += gone;
       left += candidates.length - gone;
-      const pauseMs = rateLimiter.busy ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
+      const pauseMs = waits.share < 1 ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
       await timers.sleep(pauseMs, this.signal);
       if (gone > 0) droppingMs += timers.nowMs() - startMs;
     }
@@ -142,24 +145,26 @@ export class ExcessReplicas extends Chore {
     let page: Candidate[] = [];
     let bytes = 0;
     this.#checkStable();
-    for await (const entries of pagesOf(local.store, EXCESS_PAGE_BLOCKS)) {
-      for (const { id, length } of entries) {
-        const candidate = { id, owners: await owners.of(id) };
-        if (!this.#isExcess(candidate)) continue;
-        page.push(candidate);
-        bytes += length;
-        if (page.length < EXCESS_PAGE_BLOCKS && bytes < EXCESS_PAGE_BYTES) continue;
-        yield page;
-        page = [];
-        bytes = 0;
+    for await (const range of owners.heldRanges(local.store)) {
+      if (!this.#isExcess(range)) continue;
+      for await (const entries of pagesOf(local.store, EXCESS_PAGE_BLOCKS, range)) {
+        for (const { id, length } of entries) {
+          page.push({ id, owners: range.owners });
+          bytes += length;
+          if (page.length < EXCESS_PAGE_BLOCKS && bytes < EXCESS_PAGE_BYTES) continue;
+          yield page;
+          page = [];
+          bytes = 0;
+        }
+        await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.signal);
+        this.#checkStable();
       }
-      await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.signal);
-      this.#checkStable();
     }
+    this.#checkStable();
     if (page.length > 0) yield page;
   }
 
-  #isExcess({ owners }: Candidate): boolean {
+  #isExcess({ owners }: OwnedRange): boolean {
     const { nodeId, replicas } = this.#options;
     return owners.length === replicas && owners.every((member) => member.nodeId !== nodeId);
   }

@@ -1,19 +1,24 @@
 import { type Buffers, NO_POOL } from '../../base/buffer-pool.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
-import type { DeleteReply } from '../../gen/ringfs/v1/block.ts';
+import { storedBlock } from '../../content/compressed-block.ts';
+import { isInIdRange } from '../../content/id-ranges.ts';
+import type { DeleteReply, RangeDigest } from '../../gen/ringfs/v1/block.ts';
 import {
   type BlockEntry,
   type BlockStore,
   BlockStoreError,
+  type BlockStoreStats,
   type DeleteOutcome,
   type HashedBlock,
+  type IdRange,
   type StoredBlock,
 } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DropGuard } from './drop-guard.ts';
-import { BAD_COPIES_MAX } from './limits.ts';
+import { BAD_COPIES_MAX, PUT_ROOM_ATTEMPTS_MAX } from './limits.ts';
 
 type PutOutcome = 'new' | 'existed' | 'replaced';
 
@@ -29,6 +34,8 @@ export class LocalBlocks {
   replaced = 0;
   /** Puts that lacked space, since the start. History gives way to them. */
   refusedPuts = 0;
+  /** As of the last call of `stats`. The rates of jobs follow from it. */
+  storedBytes = 0;
   /** Copies that `collect` has deleted since the start. */
   readonly deleted = { blocks: 0, bytes: 0 };
   /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
@@ -54,6 +61,12 @@ export class LocalBlocks {
     return this.#bad.size;
   }
 
+  async stats(): Promise<BlockStoreStats> {
+    const stats = await this.store.stats();
+    this.storedBytes = stats.storedBytes;
+    return stats;
+  }
+
   badIds(): BlockId[] {
     return [...this.#bad];
   }
@@ -77,6 +90,19 @@ export class LocalBlocks {
     return this.drops.use(ids, async () => {
       const present = await (uploadedAt === 0 ? this.store.has(ids) : this.store.touch(ids, uploadedAt));
       return present.map((there, i) => there && !this.#bad.has(ids[i]!));
+    });
+  }
+
+  /**
+   * What `has` would say of all blocks in a range. The sum is empty if the range has a bad copy, or
+   * one that is being dropped. The asker then names the blocks, which ends such a drop.
+   */
+  digest(range: IdRange, onProgress?: () => void): Promise<RangeDigest> {
+    const hasAny = (ids: Iterable<BlockId>): boolean => [...ids].some((id) => isInIdRange(range, id));
+    return this.drops.use([], async () => {
+      const isDropping = hasAny(this.drops.ids());
+      const digest = await this.store.digest(range, onProgress);
+      return isDropping || hasAny(this.#bad) ? { ...digest, sum: EMPTY_BYTES } : digest;
     });
   }
 
@@ -144,10 +170,23 @@ export class LocalBlocks {
     const { id } = block;
     return this.drops.use([id], async () => {
       while (this.#putting.has(id)) await this.#putting.get(id)?.catch(() => {});
-      const putting = this.#put(block, uploadedAt).finally(() => this.#putting.delete(id));
+      const putting = this.#putWithRoom(block, uploadedAt).finally(() => this.#putting.delete(id));
       this.#putting.set(id, putting);
       return await putting;
     });
+  }
+
+  /** The node reports reclaimable space as free, so a put waits for it. */
+  async #putWithRoom(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#put(block, uploadedAt);
+      } catch (error) {
+        const isFull = error instanceof BlockStoreError && error.code === 'no-space';
+        if (!isFull || attempt >= PUT_ROOM_ATTEMPTS_MAX) throw error;
+        if ((await this.store.makeRoom?.(storedBlock(block))) !== true) throw error;
+      }
+    }
   }
 
   async #put(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {

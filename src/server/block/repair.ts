@@ -2,15 +2,18 @@ import { totalLength } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Member } from '../../core/chord/types.ts';
-import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
+import type { JobStatus, RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import { Chore } from '../../ports/chore.ts';
+import { JobProgress } from '../../ports/long-job.ts';
 import { Absences } from './absences.ts';
-import { type Amount, WalkProgress } from './drain.ts';
+import { differences } from './differences.ts';
+import { type Amount, plus, WalkProgress } from './drain.ts';
 import {
   DRAIN_WALK_INTERVAL_MS,
   REPAIR_DEBOUNCE_MS,
+  REPAIR_DISPUTE_PAUSE_MS,
   REPAIR_INTERVAL_MS,
   REPAIR_PAGE_BLOCKS,
   REPAIR_PAGE_PAUSE_MS,
@@ -20,7 +23,7 @@ import {
 import { OwnersInOrder } from './owners-in-order.ts';
 import type { Presence } from './peer-copies.ts';
 import { type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
-import { pagesOf, pauseAfterWalkMs } from './walk.ts';
+import { fractionOf, pauseAfterWalkMs } from './walk.ts';
 import { isRefusal } from './wire.ts';
 
 interface Copy {
@@ -51,8 +54,9 @@ interface PageOutcome {
 
 /**
  * Brings each block of this node to all of its owners. It walks over the blocks of this node every
- * minute, and after a change of the ring. It asks the other owners which of the blocks they have,
- * and sends what they lack. It also replaces bad copies of this node by good ones from other nodes.
+ * minute, and after a change of the ring. Where the digests of the other owners differ, it asks
+ * which of the blocks they have, and sends what they lack. It also replaces bad copies of this node
+ * by good ones from other nodes.
  */
 export class Repair extends Chore {
   readonly #components: RepairComponents;
@@ -70,8 +74,12 @@ export class Repair extends Chore {
   /** The next walk copies only the blocks that are down to one copy. */
   #urgent = false;
   #walkDueMs: number;
+  /** The walk that follows a change of the ring. */
+  #changeDueMs = Number.POSITIVE_INFINITY;
   #retryDueMs = Number.POSITIVE_INFINITY;
   readonly #progress = new WalkProgress();
+  /** Of the last walk. Missing copies are spread evenly over the identifiers. */
+  #job: JobProgress | undefined;
   /** Owners of each block in a whole ring. A block with fewer owners may lack a copy elsewhere. */
   #ownersExpected = 1;
   /** Reasons to doubt the copies so far, and those that a walk has looked into since. */
@@ -145,6 +153,12 @@ export class Repair extends Chore {
     };
   }
 
+  /** Undefined unless a walk makes copies. */
+  job(): JobStatus | undefined {
+    const isCopying = this.#progress.walking && this.#walkRepairs;
+    return isCopying ? this.#job?.status('repair', this.#components.rateLimiter.isSlowed) : undefined;
+  }
+
   override async stop(): Promise<void> {
     await super.stop();
     await this.#copies.healed();
@@ -153,8 +167,13 @@ export class Repair extends Chore {
   /** Blocks may have new owners. Repeated changes put the walk off. */
   ringChanged(): void {
     this.#absences.ringChanged();
-    this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
+    this.#putWalksOff(REPAIR_DEBOUNCE_MS);
     this.runAfter(this.#pauseMs);
+  }
+
+  #putWalksOff(delayMs: number): void {
+    this.#changeDueMs = this.#components.timers.nowMs() + delayMs;
+    this.#walkDueMs = Math.max(this.#walkDueMs, this.#changeDueMs);
   }
 
   /** Owners may lack copies: a node has restarted, or the registry has other owners. */
@@ -197,14 +216,23 @@ export class Repair extends Chore {
   }
 
   get #pauseMs(): number {
-    return Math.min(this.#walkDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
+    return Math.min(this.#walkDueMs, this.#changeDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
   }
 
   async #run(): Promise<number> {
     const { timers } = this.#components;
     if (timers.nowMs() >= this.#retryDueMs) await this.#retry();
-    if (timers.nowMs() >= this.#walkDueMs) await this.#walk();
+    const nowMs = timers.nowMs();
+    if (nowMs >= this.#walkDueMs) await this.#walk();
+    else if (nowMs >= this.#changeDueMs) await this.#walkAfterChange();
     return this.#pauseMs;
+  }
+
+  /** A node that the registry still hears may only be slow, so its copies are not replaced yet. */
+  async #walkAfterChange(): Promise<void> {
+    const isDisputed = this.#components.ring.lostNodes().some((id) => this.#absences.isAlive(id));
+    if (isDisputed) this.#putWalksOff(REPAIR_DISPUTE_PAUSE_MS);
+    else await this.#walk();
   }
 
   #interrupted(error: unknown): number {
@@ -263,8 +291,9 @@ export class Repair extends Chore {
   }
 
   async #walk(): Promise<void> {
-    const { local, timers, logger } = this.#components;
+    const { local, ring, timers, logger } = this.#components;
     const startMs = timers.nowMs();
+    this.#changeDueMs = Number.POSITIVE_INFINITY;
     this.#walkDueMs = Number.POSITIVE_INFINITY;
     const doubts = this.#doubts;
     this.#walkRepairs = false;
@@ -274,19 +303,26 @@ export class Repair extends Chore {
     let deferredBlocks = 0;
     this.#walkLacksOwners = false;
     const repairedBefore = this.#copies.repaired;
-    const stats = await local.store.stats();
+    const stats = await local.stats();
+    const job = new JobProgress(timers, stats.storedBytes);
+    this.#job = job;
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
-    let blocks = 0;
+    let [blocks, listed] = [0, 0];
     let copyingMs = 0;
-    for await (const page of pagesOf(local.store, REPAIR_PAGE_BLOCKS)) {
-      blocks += page.length;
+    const components = { store: local.store, ring, peers: this.#copies };
+    const options = { ...this.#options, ownersExpected: (): number => this.#ownersExpected };
+    for await (const { agreed, page } of differences(components, options)) {
+      blocks += agreed.blocks + page.length;
+      listed += page.length;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
       const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
       const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
       if (this.#copies.sent.blocks > sentBefore) copyingMs += timers.nowMs() - pageStartMs;
       deferredBlocks += deferred;
       failedBlocks += failed;
-      this.#progress.page({ blocks: page.length, bytes: totalLength(page) }, left);
+      this.#progress.page(plus(agreed, { blocks: page.length, bytes: totalLength(page) }), left);
+      const reached = page.length === 0 ? 0 : fractionOf(page.at(-1)!.id);
+      job.doneBytes = Math.max(job.doneBytes, Math.floor(reached * job.totalBytes));
       await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
       // A further loss has planned the next walk.
       if (this.#urgent) return this.#progress.abandon();
@@ -305,8 +341,12 @@ export class Repair extends Chore {
     this.#planRetry(0);
     const tookMs = timers.nowMs() - startMs;
     const repaired = this.#copies.repaired - repairedBefore;
-    logger.info({ blocks, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
-    const comparingMs = tookMs - copyingMs;
+    logger.info({ blocks, listed, repaired, failed: failedBlocks, tookMs }, 'walked over all blocks');
+    this.#planWalk(tookMs - copyingMs);
+  }
+
+  #planWalk(comparingMs: number): void {
+    const { timers } = this.#components;
     // While this node drains, walks may take half of the time.
     const watched = this.#progress.draining && !this.#progress.done;
     const delayMs = watched

@@ -21,6 +21,7 @@ import {
   InvitedClient,
   LockRange,
   SharedLink,
+  Shelves,
   Subtree,
   Time,
 } from "./namespace.ts";
@@ -198,6 +199,14 @@ export interface GarbageRequest {
   historyMs?:
     | number
     | undefined;
+  /** A block node answers after this time, even if it still frees space. Absent: it answers at the end. */
+  waitMs?:
+    | number
+    | undefined;
+  /** only waits again for the block node, after GarbageOfNode.unfinished */
+  resumes?:
+    | boolean
+    | undefined;
   /** ends the hold on copies without a row */
   release?:
     | boolean
@@ -272,6 +281,8 @@ export interface GarbageOfNode {
   /** since the start of the process */
   deletedBlocks: number;
   deletedBytes: number;
+  /** the node still frees space */
+  unfinished?: boolean | undefined;
 }
 
 export interface ServerStatus {
@@ -536,7 +547,11 @@ export interface BlockNodesRequest {
     | ChangeBlockNode
     | undefined;
   /** A change that is only checked. It is no flag, because a leader of version 0.2 would ignore that. */
-  trial?: ChangeBlockNode | undefined;
+  trial?:
+    | ChangeBlockNode
+    | undefined;
+  /** The leader answers after this time, even if it still checks blocks. Absent: it answers at the end. */
+  waitMs?: number | undefined;
 }
 
 export interface ChangeBlockNode {
@@ -556,6 +571,9 @@ export interface BlockNodesReply {
     | //
     /** the reason why the request can succeed later */
     { $case: "retry"; value: string }
+    | //
+    /** the part of all blocks, from 0 to 1; an equal request waits for the rest */
+    { $case: "checked"; value: number }
     | undefined;
 }
 
@@ -605,7 +623,19 @@ export interface ClientsRequest {
     { $case: "follow"; value: ChangeRights }
     | undefined;
   /** absent: the sender is of release 0.4 or earlier */
-  checksPermissions?: boolean | undefined;
+  checksPermissions?:
+    | boolean
+    | undefined;
+  /** One of these chooses the clients of the reply. A leader of release 0.4 always sends all. */
+  only?:
+    | string
+    | undefined;
+  /** a page of the later names */
+  after?:
+    | string
+    | undefined;
+  /** of a copy, which gets the shelves that have changed */
+  known?: Shelves | undefined;
 }
 
 export interface ClientsReply {
@@ -620,6 +650,12 @@ export interface ClientsReply {
 
 export interface Clients {
   clients: ClientState[];
+  /** the `after` of the next page */
+  next?:
+    | string
+    | undefined;
+  /** as in ClientList */
+  shelves?: Shelves | undefined;
 }
 
 export interface ClientState {
@@ -1911,6 +1947,8 @@ function createBaseGarbageRequest(): GarbageRequest {
     dryRun: false,
     olderThanMs: undefined,
     historyMs: undefined,
+    waitMs: undefined,
+    resumes: undefined,
     release: undefined,
     eraseGarbage: undefined,
     eraseFilesUpTo: undefined,
@@ -1927,6 +1965,12 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.historyMs !== undefined) {
       writer.uint32(24).uint64(message.historyMs);
+    }
+    if (message.waitMs !== undefined) {
+      writer.uint32(32).uint32(message.waitMs);
+    }
+    if (message.resumes !== undefined) {
+      writer.uint32(40).bool(message.resumes);
     }
     if (message.release !== undefined) {
       writer.uint32(320).bool(message.release);
@@ -1975,6 +2019,22 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             }
 
             message.historyMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.resumes = reader.bool();
             continue;
           }
           case 40: {
@@ -2405,7 +2465,16 @@ export const GarbageOfCluster: MessageFns<GarbageOfCluster> = {
 };
 
 function createBaseGarbageOfNode(): GarbageOfNode {
-  return { id: "", blocks: 0, storedBytes: 0, fileBytes: 0, deadBytes: 0, deletedBlocks: 0, deletedBytes: 0 };
+  return {
+    id: "",
+    blocks: 0,
+    storedBytes: 0,
+    fileBytes: 0,
+    deadBytes: 0,
+    deletedBlocks: 0,
+    deletedBytes: 0,
+    unfinished: undefined,
+  };
 }
 
 export const GarbageOfNode: MessageFns<GarbageOfNode> = {
@@ -2430,6 +2499,9 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
     }
     if (message.deletedBytes !== 0) {
       writer.uint32(56).uint64(message.deletedBytes);
+    }
+    if (message.unfinished !== undefined) {
+      writer.uint32(64).bool(message.unfinished);
     }
     return writer;
   },
@@ -2501,6 +2573,14 @@ export const GarbageOfNode: MessageFns<GarbageOfNode> = {
             }
 
             message.deletedBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.unfinished = reader.bool();
             continue;
           }
         }
@@ -4248,7 +4328,7 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
 };
 
 function createBaseBlockNodesRequest(): BlockNodesRequest {
-  return { change: undefined, trial: undefined };
+  return { change: undefined, trial: undefined, waitMs: undefined };
 }
 
 export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
@@ -4258,6 +4338,9 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
     }
     if (message.trial !== undefined) {
       ChangeBlockNode.encode(message.trial, writer.uint32(18).fork()).join();
+    }
+    if (message.waitMs !== undefined) {
+      writer.uint32(24).uint32(message.waitMs);
     }
     return writer;
   },
@@ -4289,6 +4372,14 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
             }
 
             message.trial = ChangeBlockNode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.waitMs = reader.uint32();
             continue;
           }
         }
@@ -4391,6 +4482,9 @@ export const BlockNodesReply: MessageFns<BlockNodesReply> = {
       case "retry":
         writer.uint32(34).string(message.result.value);
         break;
+      case "checked":
+        writer.uint32(41).double(message.result.value);
+        break;
     }
     return writer;
   },
@@ -4438,6 +4532,14 @@ export const BlockNodesReply: MessageFns<BlockNodesReply> = {
             }
 
             message.result = { $case: "retry", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.result = { $case: "checked", value: reader.double() };
             continue;
           }
         }
@@ -4658,7 +4760,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
 };
 
 function createBaseClientsRequest(): ClientsRequest {
-  return { change: undefined, checksPermissions: undefined };
+  return { change: undefined, checksPermissions: undefined, only: undefined, after: undefined, known: undefined };
 }
 
 export const ClientsRequest: MessageFns<ClientsRequest> = {
@@ -4685,6 +4787,15 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
     }
     if (message.checksPermissions !== undefined) {
       writer.uint32(1064).bool(message.checksPermissions);
+    }
+    if (message.only !== undefined) {
+      writer.uint32(1074).string(message.only);
+    }
+    if (message.after !== undefined) {
+      writer.uint32(1082).string(message.after);
+    }
+    if (message.known !== undefined) {
+      Shelves.encode(message.known, writer.uint32(1090).fork()).join();
     }
     return writer;
   },
@@ -4756,6 +4867,30 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.checksPermissions = reader.bool();
+            continue;
+          }
+          case 134: {
+            if (tag !== 1074) {
+              break;
+            }
+
+            message.only = reader.string();
+            continue;
+          }
+          case 135: {
+            if (tag !== 1082) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+          case 136: {
+            if (tag !== 1090) {
+              break;
+            }
+
+            message.known = Shelves.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -4853,13 +4988,19 @@ export const ClientsReply: MessageFns<ClientsReply> = {
 };
 
 function createBaseClients(): Clients {
-  return { clients: [] };
+  return { clients: [], next: undefined, shelves: undefined };
 }
 
 export const Clients: MessageFns<Clients> = {
   encode(message: Clients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.clients) {
       ClientState.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.next !== undefined) {
+      writer.uint32(18).string(message.next);
+    }
+    if (message.shelves !== undefined) {
+      Shelves.encode(message.shelves, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -4883,6 +5024,22 @@ export const Clients: MessageFns<Clients> = {
             }
 
             message.clients.push(ClientState.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.shelves = Shelves.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -272,7 +272,7 @@ describe('block server with failures', () => {
     await cluster.put('a', testBlock(1));
     let asked = false;
     cluster.network.onDeliver = ({ from, to, kind, body }) => {
-      if (from !== 'a:1' || to !== 'c:1' || kind !== 'request' || body.$case !== 'has') return true;
+      if (from !== 'a:1' || to !== 'c:1' || kind !== 'request' || body.$case !== 'digests') return true;
       asked = true;
       return false;
     };
@@ -443,6 +443,28 @@ describe('block server with failures', () => {
       const holders = cluster.holders(block);
       for (const owner of await cluster.owners('a', block)) assert.ok(holders.includes(owner));
     }
+    await cluster.stop();
+  });
+});
+
+describe('a request to free space', () => {
+  it('outlives its call, and a later call learns how it has ended', async (t) => {
+    const cluster = await ringOf(THREE);
+    const { timers } = cluster;
+    const { server, store } = cluster.node('a');
+    let failure: Error | undefined;
+    const reclaim = t.mock.method(store, 'reclaim', async () => {
+      await timers.sleep(2_500);
+      if (failure !== undefined) throw failure;
+    });
+    const call = (resumes: boolean): Promise<boolean> =>
+      timers.resolve(server.reclaim({ waitMs: 1_000, resumes }));
+    assert.deepEqual([await call(false), await call(true), await call(true)], [false, false, true]);
+    assert.equal(reclaim.mock.callCount(), 1);
+    failure = new Error('the disk fails');
+    assert.equal(await call(false), false);
+    await timers.advance(2_000);
+    await assert.rejects(call(true), failure);
     await cluster.stop();
   });
 });
