@@ -4,6 +4,10 @@ import { isMainThread } from 'node:worker_threads';
 import type { Cost } from './job.ts';
 import { figureOf } from './proc-figures.ts';
 
+/** The calls of the shell script before the exec count for this process too. */
+const READS_BEFORE = figureOf(process.pid, 'io', 'syscr');
+const WRITES_BEFORE = figureOf(process.pid, 'io', 'syscw');
+
 function report(): void {
   const { user, system } = process.cpuUsage();
   const cost: Cost = {
@@ -11,8 +15,8 @@ function report(): void {
     cpuSeconds: (user + system) / 1e6,
     // The peak of getrusage(2) would include that of the parent before the exec.
     peakMib: Math.round(figureOf(process.pid, 'status', 'VmHWM') / 1024),
-    reads: figureOf(process.pid, 'io', 'syscr'),
-    writes: figureOf(process.pid, 'io', 'syscw'),
+    reads: figureOf(process.pid, 'io', 'syscr') - READS_BEFORE,
+    writes: figureOf(process.pid, 'io', 'syscw') - WRITES_BEFORE,
   };
   writeSync(3, JSON.stringify(cost));
 }
