@@ -18,7 +18,7 @@ import {
 } from './node-client.ts';
 
 /** Adds and removes servers. By default a server is a block node too, and both roles change. */
-const UPGRADE_FIRST = 'upgrade RingFS on every server, one after the other, and repeat this command';
+export const UPGRADE_FIRST = 'upgrade RingFS on every server, one after the other, and repeat this command';
 
 /** The leader learns within this many looks that a node has come or gone. */
 const LOOKS_MAX = 25;

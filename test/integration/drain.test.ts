@@ -150,7 +150,7 @@ describe('a block node that is drained and removed under load', () => {
       return servers.find(({ id, health }) => id === 's4' && health === 'degraded');
     });
     assert.match(told.detail, /s4 was removed .* ringfs node add s4/);
-    assert.equal(told.ring?.joined, false);
+    assert.deepEqual([told.ring?.joined, told.ring?.mode], [false, 'removed']);
     const { nodes } = await carriedOut('add', 's4');
     const known = nodes.find(({ id }) => id === 's4');
     assert.deepEqual([known?.mode, known?.domain], ['active', 'shelf']);

@@ -128,6 +128,12 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
 }
 
 function copyAdvice({ servers, faults = [] }: Seen, all: boolean): string {
+  if (
+    servers.some(({ ring }) => ring?.readOnly === true) &&
+    servers.every(({ health }) => health !== 'down')
+  ) {
+    return 'free space, or add a block node: a full node takes no copies';
+  }
   const isOnlyDisks =
     faults.some(({ holds }) => holds.includes('blocks')) && servers.every(({ health }) => health !== 'down');
   if (isOnlyDisks) {

@@ -1,9 +1,17 @@
 import { type Change, find, type Member } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { hasRightVoters, setVotersGoal } from '../../admin/enrol.ts';
-import { addVoter, checkAddition, nodeIn, removeServer, upgradeCluster } from '../../admin/members.ts';
+import {
+  addVoter,
+  checkAddition,
+  nodeIn,
+  removeServer,
+  UPGRADE_FIRST,
+  upgradeCluster,
+} from '../../admin/members.ts';
 import { NodeClient } from '../../admin/node-client.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
+import { CliError } from '../../text/cli-error.ts';
 import { report, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
 import type { ClusterAddFlags, ClusterRemoveFlags, UpgradeFlags } from '../definitions/administration.ts';
@@ -102,6 +110,11 @@ export async function runClusterRemove(id: string, flags: ClusterRemoveFlags): P
 export async function runClusterUpgrade(flags: UpgradeFlags): Promise<void> {
   const request = { dryRun: flags.dryRun === true, force: flags.force === true };
   const { before, level, servers } = await upgradeCluster(clientOf(flags), request);
+  // An old leader knows no higher level, so it sees nothing to refuse.
+  if (!request.dryRun && level === before && servers.some(({ levelMax = 0 }) => levelMax > level)) {
+    const older = servers.filter(({ levelMax }) => levelMax === level).map(({ id }) => id);
+    throw new CliError(`level ${level + 1} is unknown to the RingFS on ${older.join(', ')}`, UPGRADE_FIRST);
+  }
   const rows = servers.map(({ id, levelMax }) => [id, levelMax ?? 'does not answer']);
   const line =
     level > before

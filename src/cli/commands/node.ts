@@ -33,6 +33,9 @@ function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
   ]);
 }
 
+const isMember = async (flags: ClusterFlags, id: string): Promise<boolean> =>
+  (await clientOf(flags).members()).some((member) => member.id === id);
+
 export async function runNodeList(flags: ClusterFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).list();
   const taking = reportsOf(nodes).filter((node) => node.mode === 'active' && node.alive);
@@ -53,7 +56,10 @@ export async function runNodeDrain(id: string, flags: DrainFlags): Promise<void>
   }
   const drained = await drainWithProgress(client, id, flags);
   if (!force) checkOwnersAnswer(id, drained);
-  print(flags, drained, `${id} has handed over all blocks: stop it, then: ringfs node remove ${id}`);
+  const next = (await isMember(flags, id))
+    ? `it also has metadata; to remove the whole server: ringfs cluster remove ${id}`
+    : `stop it, then: ringfs node remove ${id}`;
+  print(flags, drained, `${id} has handed over all blocks: ${next}`);
 }
 
 export async function runNodeAdd(id: string, flags: ClusterFlags): Promise<void> {
@@ -74,5 +80,8 @@ export async function runNodeRemove(id: string, flags: NodeRemoveFlags): Promise
   );
   if (flags.dryRun === true) return print(flags, nodes, `would remove ${id}; ${expectedCost(nodes.cost)}`);
   warnOfCost(id, nodes.cost);
-  print(flags, nodes, `${id} was removed; stop its process`);
+  const next = (await isMember(flags, id))
+    ? `it still has metadata, so before you stop it for good: ringfs cluster remove ${id}`
+    : 'stop its process';
+  print(flags, nodes, `${id} was removed; ${next}`);
 }

@@ -198,7 +198,7 @@ export class BlockRole {
   get outage(): string | undefined {
     const { id } = this.#options;
     if (this.#removed) {
-      return `block node ${id} was removed and serves no blocks: stop it, or add it again with: ringfs node add ${id}`;
+      return `block node ${id} was removed and serves no blocks: retire it, or add it again with: ringfs node add ${id}`;
     }
     if (this.#pin.problem !== undefined) return this.#pin.problem;
     if (this.#store.problem !== undefined) return this.#store.problem;

@@ -217,8 +217,10 @@ export class BlockServer {
     nodes: readonly BlockNodeState[],
     rest: Pick<BlockNodeReportReply, 'tiers' | 'cluster'> = {},
   ): void {
-    if (this.#state !== 'running') return;
     const { ring, registry, repair, excess } = this.#context;
+    // A removed node has stopped, but still tells its mode.
+    if (this.#state === 'stopped') registry.update(nodes);
+    if (this.#state !== 'running') return;
     const { known } = registry;
     registry.lineage = rest.cluster ?? registry.lineage;
     const placement = registry.update(nodes, rest.cluster?.level);

@@ -34,7 +34,9 @@ export const upgradeFromRelease: Scenario = {
     await replace(stage, 's1', 'this');
     await lead(stage, 's1');
     await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
-    stage.note('cluster upgrade is refused');
+    await stage.lead('s2');
+    await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
+    stage.note('cluster upgrade is refused, by a new and by an old leader');
     await replace(stage, 's1', release);
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');

@@ -27,6 +27,7 @@ export interface ServerStatusJson {
   readonly raft: { role: string; term: number; commitIndex: number; appliedIndex: number } | null;
   readonly ring: {
     joined: boolean;
+    mode: string;
     share: number;
     members: number;
     blocks: number;

@@ -222,4 +222,9 @@ describe('the risks beside a fault', () => {
     const faults = faultsOf([found({ server: 's4', part: 'disk', kind: 'failed', disk: DiskUse.BLOCKS })]);
     assert.deepEqual(lines({ ...all, servers, faults }), ['4 blocks lack a copy; wait for the repair']);
   });
+
+  it('do not advise to wait for the repair while nodes are full', () => {
+    const all = seen({ voters: 3, block: { underReplicated: 1, readOnly: true } });
+    assert.match(lines(all).join(), /lack a copy; free space, or add a block node/);
+  });
 });
