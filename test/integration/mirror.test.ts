@@ -89,7 +89,8 @@ describe('a mirror of two clusters with keys of their own', () => {
       assert.ok(hasEnded || seen === '1');
       return hasEnded;
     });
-    assert.equal(first(), 'X');
+    // No change waits until the kernel has dropped the pages behind an open descriptor.
+    await until('the descriptor reads the new content', () => first() === 'X');
     await sending;
   });
 
