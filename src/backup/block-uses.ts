@@ -1,10 +1,11 @@
 import { defined } from '../base/assert.ts';
 import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
+import { BLOCK_ID_BYTES } from '../base/limits.ts';
 import { LruMap } from '../base/lru-map.ts';
 import { UsedRanges } from '../content/used-ranges.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
-import { BLOCK_ID_BYTES, type Listings } from './listings.ts';
+import type { Listings } from './listings.ts';
 import { type Key, KeyTable } from './scratch/key-table.ts';
 import { Bits, Words } from './scratch/scratch.ts';
 

@@ -1,11 +1,11 @@
 import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
+import { BLOCK_ID_BYTES } from '../base/limits.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { BUNDLE_KEY_BYTES, BUNDLE_NAME, bundleOfKey, keyOfBundle } from './bundle-names.ts';
 import { type Key, KeyTable } from './scratch/key-table.ts';
 import type { Scratch } from './scratch/scratch.ts';
 
-export const BLOCK_ID_BYTES = 32;
 /** The fields of a row of a block. A row with the size 0 only gives a number to its block. */
 const [LISTING, OFFSET, FORM_SIZE, STATE] = [0, 1, 2, 3];
 /** The fields of a listing. Its blocks have consecutive rows. */

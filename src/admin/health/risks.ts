@@ -128,15 +128,11 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
 }
 
 function copyAdvice({ servers, faults = [] }: Seen, all: boolean): string {
-  if (
-    servers.some(({ ring }) => ring?.readOnly === true) &&
-    servers.every(({ health }) => health !== 'down')
-  ) {
+  const allRun = servers.every(({ health }) => health !== 'down');
+  if (allRun && servers.some(({ ring }) => ring?.readOnly === true)) {
     return 'free space, or add a block node: a full node takes no copies';
   }
-  const isOnlyDisks =
-    faults.some(({ holds }) => holds.includes('blocks')) && servers.every(({ health }) => health !== 'down');
-  if (isOnlyDisks) {
+  if (allRun && faults.some(({ holds }) => holds.includes('blocks'))) {
     return all
       ? 'replace the bad disk, or add a block node: too few are left for repair'
       : 'wait for the repair';

@@ -1,3 +1,4 @@
+import { find } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import {
   checkOwnersAnswer,
@@ -34,7 +35,7 @@ function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
 }
 
 const isMember = async (flags: ClusterFlags, id: string): Promise<boolean> =>
-  (await clientOf(flags).members()).some((member) => member.id === id);
+  find(await clientOf(flags).members(), id) !== undefined;
 
 export async function runNodeList(flags: ClusterFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).list();

@@ -42,7 +42,7 @@ const POOLED: DiskCalls = {
 /** The copy of a larger piece takes longer than its way through the thread pool. */
 const DIRECT_WRITE_BYTES_MAX = 128 * KIB;
 
-function writeSync(fd: number, data: Uint8Array, offset: number): void {
+export function writeAllSync(fd: number, data: Uint8Array, offset: number): void {
   for (let at = 0; at < data.length; ) at += fs.writeSync(fd, data, at, data.length - at, offset + at);
 }
 
@@ -58,7 +58,7 @@ const DIRECT: DiskCalls = {
   fstat: (fd) => fs.fstatSync(fd, { bigint: true }),
   fchmod: fs.fchmodSync,
   write: (fd, data, offset) =>
-    (data.length > DIRECT_WRITE_BYTES_MAX ? POOLED.write : writeSync)(fd, data, offset),
+    (data.length > DIRECT_WRITE_BYTES_MAX ? POOLED.write : writeAllSync)(fd, data, offset),
   ftruncate: POOLED.ftruncate,
   futimes: fs.futimesSync,
   close: fs.closeSync,

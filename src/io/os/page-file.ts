@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { PageFile } from '../../ports/page-file.ts';
+import { writeAllSync } from './disk-calls.ts';
 import { isInMemory } from './in-memory.ts';
 
 /** In the order of preference. /tmp is often small. */
@@ -42,9 +43,7 @@ export class TemporaryPageFile implements PageFile {
   write(page: Uint8Array, offset: number): void {
     this.#naming(() => {
       this.#fd ??= this.#open();
-      for (let done = 0; done < page.length; ) {
-        done += fs.writeSync(this.#fd, page, done, page.length - done, offset + done);
-      }
+      writeAllSync(this.#fd, page, offset);
     });
   }
 

@@ -1,5 +1,6 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
+import { isZeros } from '../../base/zeros.ts';
 import { decodeBlockSync } from '../../content/block-coding.ts';
 import { leafHashesBytes } from '../../content/block-hash.ts';
 import type { SegmentFile } from './files.ts';
@@ -69,7 +70,7 @@ export async function scanSegment(
     const header = decodeRecordHeader(options.storeId, { segment: options.segment, offset }, bytes);
     if (header === undefined) {
       const mayPad = offset === zerosEnd && offset < goodEnd + PAGE_BYTES;
-      if (mayPad && bytes.every((byte) => byte === 0)) zerosEnd += bytes.length;
+      if (mayPad && isZeros(bytes)) zerosEnd += bytes.length;
       offset += RECORD_ALIGNMENT;
       continue;
     }
