@@ -23,10 +23,9 @@ import {
   GATEWAY_HEADER_BYTES_MAX,
   GATEWAY_HEADERS_TIMEOUT_MS,
   GATEWAY_IDLE_TIMEOUT_MS,
-  GATEWAY_LINGER_BYTES_MAX,
-  GATEWAY_LINGER_MS,
 } from '../limits.ts';
 import type { UserGate } from '../tcp/user-gate.ts';
+import { lingerAfter } from './linger.ts';
 import { splitAddress } from './split-address.ts';
 import { type Answer, withWholeBody } from './whole-body.ts';
 
@@ -253,7 +252,7 @@ export class HttpServer {
   #send(reply: FastifyReply, { status, headers = {}, body }: Answer): void {
     const { raw } = reply;
     void reply.code(status).headers(headers);
-    if (!reply.request.raw.complete) raw.once('finish', () => this.#linger(reply.request.raw));
+    if (!reply.request.raw.complete) lingerAfter(raw, this.#timers);
     if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) {
       this.#sentBytes += reply.request.method === 'HEAD' ? 0 : Buffer.byteLength(body ?? '');
       void reply.send(body);
@@ -267,25 +266,6 @@ export class HttpServer {
 
   #closeBody(body: HttpStream): void {
     body.close().catch((error: unknown) => this.#logger.warn({ err: error }, 'closing a file failed'));
-  }
-
-  /**
-   * Reads and drops the rest of a body whose reply was sent early. If the connection were closed at
-   * once, the client would see that and not the reply (RFC 9112, 9.6). Time and bytes are limited.
-   */
-  #linger(request: IncomingMessage): void {
-    if (request.destroyed) return;
-    const { socket } = request;
-    const limit = this.#timers.after(GATEWAY_LINGER_MS, () => socket.destroy());
-    let left = GATEWAY_LINGER_BYTES_MAX;
-    request.on('data', (data: Uint8Array) => {
-      left -= data.length;
-      if (left < 0) socket.destroy();
-    });
-    request.on('error', () => undefined);
-    request.once('close', () => limit.cancel());
-    request.once('end', () => limit.cancel());
-    request.resume();
   }
 
   async *#sent(body: AsyncIterable<Uint8Array>, response: ServerResponse): AsyncGenerator<Uint8Array, void> {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { connect } from 'node:net';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
@@ -190,19 +191,24 @@ describe('PUT', () => {
     }
   });
 
-  it('can send its whole body before it reads that the disks are full', async (t) => {
-    t.mock.method(fixture.own.vfs, 'write', () => Promise.reject(new FsError('ENOSPC')));
-    const request = fixture.open('/v1/files/file', { method: 'PUT', headers: { connection: 'keep-alive' } });
-    const answer = answerOf(request);
-    const [socket] = await once(request, 'socket');
-    const sent = new Promise((resolve) => {
-      request.write(Buffer.alloc(48 << 20), resolve);
-      socket.once('error', resolve);
+  // By default, nginx and Python's urllib ask for the end of the connection.
+  for (const [version, connection, isLast] of [
+    ['1.1', 'keep-alive', false],
+    ['1.1', 'close', true],
+    ['1.0', 'keep-alive', false],
+    ['1.0', '', true],
+  ] as const) {
+    it(`can send its whole body before it reads that the disks are full (${version} ${connection})`, async (t) => {
+      t.mock.method(fixture.own.vfs, 'write', () => Promise.reject(new FsError('ENOSPC')));
+      const body = Buffer.alloc(48 << 20);
+      const socket = connect(fixture.port, '127.0.0.1').on('error', () => undefined);
+      t.after(() => socket.destroy());
+      const head = `host: 127.0.0.1\r\nconnection: ${connection}\r\ncontent-length: ${body.length}`;
+      socket.write(`PUT /v1/files/file HTTP/${version}\r\n${head}\r\n\r\n`);
+      assert.ifError(await new Promise((resolve) => socket.write(body, resolve)));
+      assert.match(String(await (isLast ? socket.toArray() : once(socket, 'data'))), /^HTTP\/1.1 507 /);
     });
-    assert.equal((await answer).status, 507);
-    assert.ifError(await sent);
-    request.destroy();
-  });
+  }
 
   it('accepts any content type', async () => {
     for (const type of ['text/plain', 'application/json', 'nonsense', 'multipart/form-data']) {
