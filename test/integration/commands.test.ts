@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
@@ -14,6 +14,7 @@ import { CliError } from '../../src/text/cli-error.ts';
 import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { allCommands, hasFlag, requiredWords } from '../support/cli/all-commands.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { removeFolder } from '../support/processes/remove-folder.ts';
 import { RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('commands for a running cluster', () => {
@@ -46,7 +47,7 @@ describe('commands for a running cluster', () => {
   after(async () => {
     ringfs('umount', '--force', mountPoint);
     await cluster.remove();
-    rmSync(local, { recursive: true });
+    removeFolder(local);
   });
 
   it('have the cluster and the key of the mount that they run in, and show who waits there', async (t) => {

@@ -1,10 +1,11 @@
 /** Two paths to one file are known as one file, or the second mount is refused. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { removeFolder } from '../support/processes/remove-folder.ts';
 import { RINGFS_SCRIPT, ringfs, sh, TestCluster } from '../support/processes/test-cluster.ts';
 
 describe('mounts of different directories on one machine', () => {
@@ -20,7 +21,7 @@ describe('mounts of different directories on one machine', () => {
   });
   after(async () => {
     await cluster.remove();
-    rmSync(root, { recursive: true });
+    removeFolder(root);
   });
 
   /** Runs a script in a namespace without the mount of `up`. `m SOURCE DIR OPTIONS` mounts. */

@@ -9,13 +9,13 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { removeFolder } from '../support/processes/remove-folder.ts';
 import { environment, RINGFS_MAIN, ringfs, sh, until } from '../support/processes/test-cluster.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
@@ -33,7 +33,7 @@ describe('the Debian package', () => {
   after(() => {
     for (const child of children) child.kill('SIGKILL');
     spawnSync('umount', ['-f', '-l', `${root}/mnt/ringfs`]);
-    rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+    removeFolder(root);
   });
 
   it('has examples with which the commands of its units start a server, a gateway and a mount', async () => {

@@ -26,6 +26,7 @@ import { defined } from '../../src/base/assert.ts';
 import { metaConnector } from '../../src/io/grpc/connectors.ts';
 import { connect } from '../../src/library/index.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { removeFolder } from '../support/processes/remove-folder.ts';
 import { environment, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const withCode = (code: string) => (error: unknown) => (error as NodeJS.ErrnoException).code === code;
@@ -42,7 +43,7 @@ describe('a cluster with keys', () => {
     for (const mount of mounts) ringfs('umount', '-l', mount);
     await cluster.remove();
     // A mount that was unmounted lazily may still write its log.
-    rmSync(root, { recursive: true, maxRetries: 5 });
+    removeFolder(root);
   });
 
   /** Returns the file of the new key. */

@@ -4,13 +4,14 @@
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findDeadMount, findMount } from '../../mount/mount-point.ts';
 import { servedMounts } from '../../mount/serving-process.ts';
 import { killMount } from '../support/processes/mount-processes.ts';
+import { removeFolder } from '../support/processes/remove-folder.ts';
 import { type Finished, isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const HELPER = path.resolve(import.meta.dirname, '../../../mount.ringfs');
@@ -26,7 +27,7 @@ describe('several mounts of a cluster on one machine', () => {
   after(async () => {
     for (const name of ['a', 'b', 'c']) spawnSync('umount', ['-l', at(name)], { stdio: 'ignore' });
     await cluster.remove();
-    rmSync(root, { recursive: true });
+    removeFolder(root);
   });
 
   const at = (...names: string[]): string => path.join(root, ...names);

@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { defined } from '../../../src/base/assert.ts';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
 import { clusterStatus, type StatusJson } from './cluster-status.ts';
 import { freePorts } from './free-ports.ts';
+import { removeFolder } from './remove-folder.ts';
 import { environment, RINGFS_MAIN, ringfs, sh, sha256, until } from './test-cluster.ts';
 
 /**
@@ -220,7 +221,7 @@ export class CrashCluster {
     for (const id of this.#servers.keys()) await this.kill(id);
     ringfs('umount', '-l', this.mount);
     sh(`umount -l ${this.mount} 2>/dev/null || true`);
-    rmSync(this.#root, { recursive: true, force: true });
+    removeFolder(this.#root);
   }
 }
 

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
 import { clusterStatus, type StatusJson } from './cluster-status.ts';
 import { freePorts } from './free-ports.ts';
+import { removeFolder } from './remove-folder.ts';
 import { environment, RINGFS_MAIN, until } from './test-cluster.ts';
 
 /** A server process and its output. */
@@ -144,6 +145,6 @@ export class ServerGroup {
       if (handle.running) handle.child.kill('SIGKILL');
       await handle.ended;
     }
-    rmSync(this.root, { recursive: true, force: true });
+    removeFolder(this.root);
   }
 }

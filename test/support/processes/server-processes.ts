@@ -2,6 +2,7 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { removeFolder } from './remove-folder.ts';
 import { environment, type Finished, RINGFS_MAIN, until } from './test-cluster.ts';
 
 const META_SERVERS_DEFAULT = 3;
@@ -165,7 +166,7 @@ export class ServerProcesses {
   /** Ends all servers and removes their data. */
   async close(): Promise<void> {
     await Promise.all(this.ids.map((id) => this.end(id, 'SIGKILL')));
-    rmSync(this.root, { recursive: true, force: true });
+    removeFolder(this.root);
   }
 
   #addressOf(at: number): string {

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type CommandOutput, execute } from '../../posix/posix-case.ts';
+import { removeFolder } from './remove-folder.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../../..');
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -87,6 +88,6 @@ export class SetupMachine {
   async remove(): Promise<void> {
     this.#holder.stdin?.end();
     await once(this.#holder, 'close');
-    rmSync(this.#folder, { recursive: true, force: true });
+    removeFolder(this.#folder);
   }
 }

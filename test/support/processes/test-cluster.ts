@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { readRun } from '../../../src/admin/discovery/run-state.ts';
@@ -13,6 +13,7 @@ import { type Finished, inThreadSync, takesThread } from './command-thread.ts';
 import { freePorts } from './free-ports.ts';
 import { withWorkers } from './mount-processes.ts';
 import { pollPause } from './poll-pause.ts';
+import { removeFolder } from './remove-folder.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
 
@@ -279,7 +280,7 @@ export class TestCluster {
     if (ringfsProcesses().some(isOurs)) ringfs('down', '--data', this.data);
     spawnSync('umount', ['-l', this.mount]);
     if (process.env[KEY_VARIABLE] === ownKeyFile(this.data)) delete process.env[KEY_VARIABLE];
-    rmSync(this.#root, { recursive: true, force: true });
+    removeFolder(this.#root);
   }
 }
 

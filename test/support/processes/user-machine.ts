@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, mkdtempSync, rmSync } from 'node:fs';
+import { chownSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type CommandOutput, execute, NOBODY } from '../../posix/posix-case.ts';
+import { removeFolder } from './remove-folder.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../../..');
 
@@ -76,6 +77,6 @@ export class UserMachine {
   async remove(): Promise<void> {
     this.#holder.stdin?.end();
     await once(this.#holder, 'close');
-    rmSync(this.home, { recursive: true, force: true });
+    removeFolder(this.home);
   }
 }
