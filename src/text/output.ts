@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { fchmodSync, fstatSync } from 'node:fs';
-import Table from 'cli-table3';
+import widthOf from 'fast-string-width';
 import { formatBytes } from '../base/format-bytes.ts';
 import { jsonText, printable } from './terminal-text.ts';
 
@@ -37,52 +37,29 @@ export const withRest = (lines: readonly string[], count: number): string[] =>
 
 type Row = readonly (string | number)[];
 
-/** cli-table3 takes a time that grows with the square of its rows. So it gets so many at once. */
-const ROWS_PER_PART = 50;
-const STYLE = { head: [], border: [] };
+const filled = (text: string, width: number): string => text + ' '.repeat(width - widthOf(text));
 
-function render(rows: readonly Row[], options: Table.TableConstructorOptions): string[] {
-  const out = new Table({ style: STYLE, ...options });
-  out.push(...rows.map((row) => row.map((cell) => printable(String(cell)))));
-  return out.toString().split('\n');
-}
-
-function partsOf(rows: readonly Row[]): Row[][] {
-  const count = Math.ceil(rows.length / ROWS_PER_PART);
-  return Array.from({ length: count }, (_, i) => rows.slice(i * ROWS_PER_PART, (i + 1) * ROWS_PER_PART));
-}
-
-/** With a space on both sides. The top border of a part shows the width of its columns. */
-function columnWidths(parts: readonly Row[][]): number[] {
-  const widths: number[] = [];
-  for (const part of parts) {
-    const columns = render(part, {})[0]!.slice(1, -1).split('┬');
-    for (const [i, { length }] of columns.entries()) widths[i] = Math.max(widths[i] ?? 0, length);
-  }
-  return widths;
+/** Fills each cell up to the width that its column has in a terminal. */
+function padded(rows: readonly Row[]): { readonly widths: number[]; readonly cells: string[][] } {
+  const texts = rows.map((row) => row.map((cell) => printable(String(cell))));
+  const widths = texts[0]!.map((_, at) =>
+    texts.reduce((most, row) => Math.max(most, widthOf(row[at] ?? '')), 0),
+  );
+  const cells = texts.map((row) => widths.map((width, at) => filled(row[at] ?? '', width)));
+  return { widths, cells };
 }
 
 /** Lines of a table with borders. */
 export function table(head: readonly string[], rows: readonly Row[]): string[] {
-  const parts = partsOf([head, ...rows]);
-  const colWidths = columnWidths(parts);
-  const joint = { 'top-left': '├', 'top-mid': '┼', 'top-right': '┤' };
-  return parts.flatMap((part, i) => {
-    const lines = render(part, { colWidths, chars: i === 0 ? {} : joint });
-    return i === parts.length - 1 ? lines : lines.slice(0, -1);
-  });
+  const { widths, cells } = padded([head, ...rows]);
+  const rule = (joint: string): string => widths.map((width) => '─'.repeat(width + 2)).join(joint);
+  const [top, between, bottom] = [`┌${rule('┬')}┐`, `├${rule('┼')}┤`, `└${rule('┴')}┘`];
+  return [...cells.flatMap((row, at) => [at === 0 ? top : between, `│ ${row.join(' │ ')} │`]), bottom];
 }
 
 /** Lines of a table without borders, for small terminals. The first one is the head. */
 export function plainTable(head: readonly string[], rows: readonly Row[]): readonly string[] {
-  const sides = ['top', 'bottom', 'left', 'right'].flatMap((side) =>
-    ['', '-mid', '-left', '-right'].map((part) => [`${side}${part}`, '']),
-  );
-  const chars = { ...Object.fromEntries(sides), mid: '', 'mid-mid': '', middle: ' ' };
-  const style = { ...STYLE, 'padding-left': 0, 'padding-right': 1 };
-  const parts = partsOf([head, ...rows]);
-  const colWidths = columnWidths(parts).map((width) => width - 1);
-  return parts.flatMap((part) => render(part, { colWidths, chars, style }));
+  return padded([head, ...rows]).cells.map((row) => `${row.join('  ')} `);
 }
 
 export { formatBytes };

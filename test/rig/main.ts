@@ -11,8 +11,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import Table from 'cli-table3';
 import { Command } from 'commander';
+import { printLines, table } from '../../src/text/output.ts';
 import { chaos } from './chaos.ts';
 import { checkMachine, RigError } from './checks.ts';
 import { hasHardware } from './cluster.ts';
@@ -88,30 +88,25 @@ function seconds(ms: number | null): string {
 }
 
 function print(reports: readonly Report[]): void {
-  const table = new Table({
-    head: [
-      'scenario',
-      'operations',
-      'failed',
-      'acknowledged',
-      'lost or wrong',
-      'longest stall',
-      'whole again after',
-    ],
-    style: { head: [], border: [] },
-  });
-  for (const { scenario, verdict, wholeAfterMs } of reports) {
-    table.push([
-      scenario,
-      verdict.operations,
-      verdict.failed,
-      verdict.acknowledged,
-      verdict.wrong.length,
-      seconds(verdict.longestStallMs),
-      seconds(wholeAfterMs),
-    ]);
-  }
-  process.stdout.write(`${table.toString()}\n`);
+  const head = [
+    'scenario',
+    'operations',
+    'failed',
+    'acknowledged',
+    'lost or wrong',
+    'longest stall',
+    'whole again after',
+  ];
+  const rows = reports.map(({ scenario, verdict, wholeAfterMs }) => [
+    scenario,
+    verdict.operations,
+    verdict.failed,
+    verdict.acknowledged,
+    verdict.wrong.length,
+    seconds(verdict.longestStallMs),
+    seconds(wholeAfterMs),
+  ]);
+  printLines(table(head, rows));
   for (const { scenario, verdict } of reports) {
     for (const line of verdict.wrong) process.stdout.write(`WRONG ${scenario}: ${line}\n`);
     for (const line of verdict.errors) process.stdout.write(`failed ${scenario}: ${line}\n`);
