@@ -30,17 +30,27 @@ export interface BaseComponents {
 
 const NONE: ReadonlySet<number> = new Set();
 
+/** Those of some directories without a change since `last`. Undefined if the marks cannot tell. */
+export async function unchangedSince(
+  { versions, signal }: Pick<BaseComponents, 'versions' | 'signal'>,
+  { baseMoment: from }: Backup,
+  { moment: to }: Snapshot,
+  directories: readonly number[],
+): Promise<ReadonlySet<number> | undefined> {
+  if (from === 0 || from > to) return undefined;
+  return await versions.unchanged({ directories: [...directories], from, to }, signal);
+}
+
 /** `last` must be whole. Throws ObjectStoreError and FsError. */
-export async function baseOf(c: BaseComponents, last: Backup, { moment: to }: Snapshot): Promise<Choice> {
+export async function baseOf(c: BaseComponents, last: Backup, snapshot: Snapshot): Promise<Choice> {
   const root = await c.repository.rootOf(last).catch((error: unknown) => {
     if (!(error instanceof DamageError)) throw error;
     return undefined;
   });
   if (root === undefined) return { base: undefined, noBase: 'damaged' };
-  const from = last.baseMoment;
   const ask = (directories: readonly number[]): Promise<ReadonlySet<number> | undefined> =>
-    c.versions.unchanged({ directories: [...directories], from, to }, c.signal);
-  if (from > 0 && from <= to && (await ask([])) !== undefined) {
+    unchangedSince(c, last, snapshot, directories);
+  if ((await ask([])) !== undefined) {
     return { base: { root, unchanged: async (inos) => (await ask(inos)) ?? NONE }, noBase: undefined };
   }
   return {

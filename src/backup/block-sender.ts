@@ -8,6 +8,7 @@ import { unlessLost } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { BlockSet } from './block-set.ts';
+import { toggled } from './bundle-names.ts';
 import { BundleWriter } from './bundle-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, INDEX_BLOCKS_MAX, INDEX_INTERVAL_MS } from './limits.ts';
 import type { Lock } from './lock.ts';
@@ -24,6 +25,8 @@ export interface BlockSenderComponents {
 export class BlockSender {
   /** Blocks of which the cluster has no good copy. */
   readonly lost: BlockSet;
+  /** The new bundles: their number, and the digest of their names. */
+  readonly stored = { count: 0, digest: 0 };
   readonly #c: BlockSenderComponents;
   readonly #bundles: BundleWriter;
   readonly #fetches = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
@@ -40,6 +43,8 @@ export class BlockSender {
       store: components.repository.store,
       random: components.random,
       onStored: async (bundle) => {
+        this.stored.count++;
+        this.stored.digest = toggled(this.stored.digest, bundle.name);
         this.#unindexed.push(bundle);
         this.#unindexedBlocks += bundle.blocks.length;
         const isDue = components.timers.nowMs() - this.#indexedMs >= INDEX_INTERVAL_MS;

@@ -36,15 +36,20 @@ export class BundleList {
 const RANGE_DIGITS = 5;
 const DIGEST_DIGITS = 8;
 
+/** Adds a name to the digest of a set, or removes it. Names are random, so they need no hash. */
+export const toggled = (digest: number, name: string): number =>
+  (digest ^ (Number.parseInt(name.slice(-DIGEST_DIGITS), 16) | 1)) >>> 0;
+
 /**
  * Compares two sets of names of bundles without sorting them. Each name of both sets is toggled
- * once. Names are random, so their own last bits serve as their hashes.
+ * once.
  */
 export class NameDigests {
   readonly #ranges = new Uint32Array(16 ** RANGE_DIGITS);
 
   toggle(name: string): void {
-    this.#ranges[rangeOf(name)]! ^= Number.parseInt(name.slice(-DIGEST_DIGITS), 16) | 1;
+    const range = rangeOf(name);
+    this.#ranges[range] = toggled(this.#ranges[range]!, name);
   }
 
   /** Whether the sets differ in the range of this name. It misses one difference in 2^31. */

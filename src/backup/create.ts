@@ -9,7 +9,7 @@ import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { SnapshotService } from '../ports/snapshots.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import type { VersionService } from '../ports/versions.ts';
-import { baseOf, type NoBase } from './base.ts';
+import { baseOf, type NoBase, unchangedSince } from './base.ts';
 import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
 import { INDEXES_NAMED_MAX } from './limits.ts';
@@ -30,6 +30,7 @@ import { addReceipts } from './receipts.ts';
 import { Repository } from './repository.ts';
 import type { Scratch } from './scratch/scratch.ts';
 import { TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
+import { digestOfBundles, indexesIfUnchanged } from './unchanged-place.ts';
 import { isStillWhole } from './whole-base.ts';
 
 export interface CreateComponents
@@ -83,34 +84,24 @@ export async function createBackup(
   directory: Directory,
   adopts: boolean,
 ): Promise<Created> {
-  const { store, snapshots, versions, signal } = c;
+  const { store, versions, signal } = c;
   const { epoch, ...marker } = c.cluster;
   await claim(store, marker, adopts);
   return await Lock.holding(c, 'create', async (lock) => {
     const { backups } = await readManifests(store);
     const origin = await originOf(c, directory);
     if (!adopts) checkOwner(backups, origin);
-    const repository = await Repository.open(c, marker, c.key);
     const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
     // Entries that are taken over would bring the packs of an untrimmed backup along.
     const usable = c.trims && last?.trimmed !== true ? undefined : last;
-    const whole = (await isStillWhole(repository, usable, c)) ? usable : undefined;
-    const sender = new BlockSender({ ...c, repository, lock });
     const save = async (snapshot: Snapshot): Promise<Created> => {
-      const tree = snapshots.open(snapshot);
-      const { base, noBase } = whole
-        ? await baseOf({ ...c, repository }, whole, snapshot)
-        : { base: undefined, noBase: whyNotWhole(last, usable) };
-      const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
-      const { omittedPaths, ...saved } = await saveTree(
-        { ...c, repository, sender, tree, base, onProgress },
-        directory,
-      );
-      await repository.index.noteDamage();
+      const run = { ...c, lock, suspects: new Set<string>() };
+      const { content, indexes, ...outcome } =
+        (usable && (await sameContent(run, usable, snapshot))) ??
+        (await storeContent(run, directory, snapshot, { last, usable }));
       const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
-      const { names } = repository.index;
       const manifest: BackupManifest = {
-        ...saved,
+        ...content,
         time,
         orderMs: orderAfter(backups, directory.path, msOfInstant(time)),
         path: directory.path,
@@ -123,28 +114,69 @@ export async function createBackup(
         // An image from before the snapshot must lack the milestone of this backup.
         milestones: relevant(await versions.setMilestone(signal), backups),
         // A backup that lacks files is no base, so the next one tries them again.
-        baseMoment: saved.omittedFiles === 0 ? snapshot.moment : 0,
-        indexes: names.size > INDEXES_NAMED_MAX ? [] : [...names],
+        baseMoment: content.omittedFiles === 0 ? snapshot.moment : 0,
+        indexes: indexes.length > INDEXES_NAMED_MAX ? [] : [...indexes],
       };
-      await new Catalog(store).update(objectNames(backups, names));
+      await new Catalog(store).update(objectNames(backups, indexes));
       await lock.confirm();
       const id = await putNamed(store, MANIFESTS, BackupManifest.encode(manifest).finish());
       await addReceipts(store, [...backups, { id }]);
       // A prune that begins after this sees the manifest.
       await lock.confirm();
-      return {
-        backup: { ...manifest, id },
-        noBase,
-        omittedPaths,
-        sent: sender.sent,
-        silentClients: snapshot.silentClients,
-      };
+      return { ...outcome, backup: { ...manifest, id }, silentClients: snapshot.silentClients };
     };
-    return await versions.holding(directory, save, signal).catch(async (error: unknown) => {
-      await sender.writeIndex().catch(() => undefined);
-      throw error;
-    });
+    return await versions.holding(directory, save, signal);
   });
+}
+
+interface Run extends CreateComponents {
+  readonly lock: Lock;
+  /** Bundles that have failed a probe before the index was loaded. */
+  readonly suspects: Set<string>;
+}
+
+interface Stored extends Pick<Created, 'noBase' | 'sent' | 'omittedPaths'> {
+  readonly content: Omit<Saved, 'omittedPaths'> & Pick<BackupManifest, 'bundlesDigest'>;
+  /** They have a good location for each block. */
+  readonly indexes: readonly string[];
+}
+
+/** The content of the last backup. Undefined if the directory or the place may have changed since. */
+async function sameContent(c: Run, last: Backup, snapshot: Snapshot): Promise<Stored | undefined> {
+  const { root, page, sums, bundlesDigest } = last;
+  if (bundlesDigest === undefined || !(await unchangedSince(c, last, snapshot, [root]))?.has(root)) {
+    return undefined;
+  }
+  const indexes = await indexesIfUnchanged(c, last);
+  const content = { page, sums, bundlesDigest, omittedFiles: 0, unreadableFiles: 0 };
+  return indexes && { content, indexes, noBase: undefined, sent: { blocks: 0, bytes: 0 }, omittedPaths: [] };
+}
+
+/** Stores the blocks that the place lacks, and their indexes. */
+async function storeContent(
+  c: Run,
+  directory: Directory,
+  snapshot: Snapshot,
+  { last, usable }: Readonly<Record<'last' | 'usable', Backup | undefined>>,
+): Promise<Stored> {
+  const repository = await Repository.open(c, c.cluster, c.key);
+  const { index } = repository;
+  const whole = (await isStillWhole(repository, usable, c)) ? usable : undefined;
+  const { base, noBase } = whole
+    ? await baseOf({ ...c, repository }, whole, snapshot)
+    : { base: undefined, noBase: whyNotWhole(last, usable) };
+  const sender = new BlockSender({ ...c, repository });
+  const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
+  const { omittedPaths, ...saved } = await saveTree(
+    { ...c, repository, sender, tree: c.snapshots.open(snapshot), base, onProgress },
+    directory,
+  ).catch(async (error: unknown) => {
+    await sender.writeIndex().catch(() => undefined);
+    throw error;
+  });
+  await index.noteDamage();
+  const content = { ...saved, bundlesDigest: await digestOfBundles(index.listings, sender.stored) };
+  return { content, indexes: [...index.names], noBase, sent: sender.sent, omittedPaths };
 }
 
 function whyNotWhole(last: Backup | undefined, usable: Backup | undefined): NoBase {

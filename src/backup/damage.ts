@@ -1,6 +1,7 @@
 import { forEachOf, Semaphore } from '../base/async.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
 import type { Bundles } from './block-index.ts';
 import type { BlockSet } from './block-set.ts';
 import { BLOCKS_IN_FLIGHT_MAX, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
@@ -31,9 +32,8 @@ export class DamageCheck {
   probe(blocks: BlockSet): Promise<BlockSet> {
     const { store, index } = this.#repository;
     return this.#lacking(blocks, BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
-      const end = await readObject(store, bundle.name, { offset: bundle.size - 1, length: 1 });
       // A note of damage is checked again, because the store may have recovered.
-      if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id)))) {
+      if (!(await hasLastByte(store, bundle)) || !bundle.blocks.every(({ id }) => index.has(idOf(id)))) {
         await this.#reads.run(() => this.#read(bundle));
       }
     });
@@ -93,6 +93,9 @@ export class DamageCheck {
     }
   }
 }
+
+export const hasLastByte = async (store: ObjectStore, { name, size }: Bundle): Promise<boolean> =>
+  (await readObject(store, name, { offset: size - 1, length: 1 }))?.length === 1;
 
 const hasBlock = (bytes: Uint8Array | undefined, { id, offset, size }: Bundle['blocks'][number]): boolean =>
   bytes !== undefined && blockOfForm(idOf(id), bytes.subarray(offset, offset + size)) !== undefined;

@@ -12,6 +12,8 @@ export const GAP_BYTES_MAX = 64 * KIB;
 export const NAMED_IN_FLIGHT_MAX = 8;
 /** A nightly run probes about so many bundles, apart from those that the listing lacks. */
 export const PROBES_MAX = 2_048;
+/** A run without changes reads only so many indexes, and probes bundles that these list. */
+export const SAMPLED_INDEXES = 4;
 /** A report names so many damaged bundles or files, and counts the others. */
 export const DAMAGE_LISTED_MAX = 10_000;
 /** A killed backup sends again what it has stored in this time. */

@@ -28,11 +28,19 @@ const pagesOf = ({ sums }: Backup): number =>
 export async function isStillWhole(
   repository: Repository,
   last: Backup | undefined,
-  { random, signal }: { readonly random: Random; readonly signal: AbortSignal | undefined },
+  {
+    random,
+    signal,
+    suspects,
+  }: {
+    readonly random: Random;
+    readonly signal: AbortSignal | undefined;
+    readonly suspects: ReadonlySet<string>;
+  },
 ): Promise<boolean> {
   const { index } = repository;
   const damaged = await new DamageCheck(repository, { signal }).probe(
-    await doubtfulBlocks(repository, random),
+    await doubtfulBlocks(repository, random, suspects),
   );
   const isWhole =
     last !== undefined &&

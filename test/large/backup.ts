@@ -19,6 +19,7 @@ export const BACKUP: Job = {
         measured(name, 'backup', command, place, ...args, '--servers', group.addresses());
       await backup('the first backup', 'create');
       const id = await addSyntheticBackups(place, size);
+      yield await backup('create in a changed place', 'create');
       yield await backup('create, no change', 'create');
       yield await backup('verify --fast', 'verify', '--fast');
       yield await backup('verify', 'verify');

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { entryAt } from '../../../src/backup/browse.ts';
-import { PROBES_MAX } from '../../../src/backup/limits.ts';
+import { PROBES_MAX, SAMPLED_INDEXES } from '../../../src/backup/limits.ts';
 import { idOf, Repository } from '../../../src/backup/repository.ts';
 import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { WALKED_PAGES_MAX } from '../../../src/backup/whole-base.ts';
@@ -32,6 +33,18 @@ async function large(backups: BackupSite): Promise<BlockId> {
   }
   const { backup } = await backups.create();
   return idOf((await entryAt(await backups.open(), backup, [op.bytes('a')]))!.pages[0]!);
+}
+
+/** Adds an index with so many bundles that no backup needs. */
+async function enlarge(backups: BackupSite, count: number): Promise<void> {
+  const { store, random } = backups;
+  const bundles = Array.from({ length: count }, () => ({
+    name: `data/${toHex(random.bytes(1))}/${toHex(random.bytes(15))}`,
+    size: 1,
+    blocks: [{ id: random.bytes(32), offset: 0, size: 1 }],
+  }));
+  for (const { name } of bundles) store.objects.set(name, new Uint8Array(1));
+  await (await backups.open()).index.write(bundles);
 }
 
 describe('a nightly backup', () => {
@@ -115,20 +128,80 @@ describe('a nightly backup', () => {
   }
 
   test('probes few bundles of a large place, but each one that is gone', async (backups, _, t) => {
-    const { store, random } = backups;
+    const { store } = backups;
     await backups.create();
     const own = named(backups, 'data/');
-    const bundles = Array.from({ length: 4 * PROBES_MAX }, () => ({
-      name: `data/${toHex(random.bytes(1))}/${toHex(random.bytes(15))}`,
-      size: 1,
-      blocks: [{ id: random.bytes(32), offset: 0, size: 1 }],
-    }));
-    for (const { name } of bundles) store.objects.set(name, new Uint8Array(1));
-    await (await backups.open()).index.write(bundles);
+    await enlarge(backups, 4 * PROBES_MAX);
     await store.delete(own);
     const gets = t.mock.method(store, 'get');
     assert.equal((await backups.create()).noBase, 'damaged');
     assert.ok(gets.mock.callCount() < 1.1 * PROBES_MAX, `${gets.mock.callCount()} requests`);
     assert.equal((await backups.verify(true)).damagedBlocks, 0);
+  });
+});
+
+describe('a backup in a large place', () => {
+  /** The last backup has new bundles. Returns it, and the names of the objects of the first. */
+  async function prepared(backups: BackupSite) {
+    await backups.create();
+    const [bundles, indexes] = [named(backups, 'data/'), named(backups, 'index/')];
+    await enlarge(backups, PROBES_MAX);
+    await backups.site.write('/src/b/g', 'other');
+    return { last: (await backups.create()).backup, bundle: bundles[0]!, index: indexes[0]! };
+  }
+
+  test('loads no index while the directory and the place are unchanged', async (backups, site, t) => {
+    const { last } = await prepared(backups);
+    const loads = t.mock.method(BlockIndex, 'load');
+    await site.make('/elsewhere');
+    await backups.create();
+    const { backup, noBase } = await backups.create();
+    assert.deepEqual([loads.mock.callCount(), noBase, toHex(backup.page)], [0, undefined, toHex(last.page)]);
+    await site.write('/src/b/g', 'third');
+    assert.deepEqual(await visited(backups, t), [undefined, '/src', '/src/a', '/src/b', '/src/b/g']);
+    await backups.prune(1);
+    assert.deepEqual((await backups.verify()).affected, []);
+  });
+
+  test('sees a change of its top directory alone', async (backups, site) => {
+    await prepared(backups);
+    await site.commit(op.setAttr(await site.ino('/src'), { mode: 0o701 }));
+    const { backup } = await backups.create();
+    assert.equal((await (await backups.open()).rootOf(backup)).attr.mode & 0o777, 0o701);
+  });
+
+  type Harm = (backups: BackupSite, own: { bundle: string; index: string }) => unknown;
+  const HARMS: Readonly<Record<string, Harm>> = {
+    'a lost index': ({ store }, { index }) => store.delete([index]),
+    'a damaged index': ({ store }, { index }) => store.objects.set(index, new Uint8Array(9)),
+    'a lost bundle': ({ store }, { bundle }) => store.delete([bundle]),
+    'a cut bundle': ({ store }, { bundle }) => store.objects.set(bundle, new Uint8Array(9)),
+    'a note of damage': async (backups) => {
+      await backups.rot([...backups.ring.keys()][0]!);
+      await backups.verify();
+    },
+  };
+  for (const [name, harm] of Object.entries(HARMS)) {
+    test(`of an unchanged directory is whole after ${name}`, async (backups) => {
+      await harm(backups, await prepared(backups));
+      const { backup, sent } = await backups.create();
+      const { affected } = await backups.verify();
+      assert.ok(sent.blocks > 0 && affected.every((each) => each.backup.id !== backup.id));
+    });
+  }
+
+  test('notices each lost bundle and index, also outside its sample', async (backups, _, t) => {
+    await prepared(backups);
+    for (let more = 0; more < 4 * SAMPLED_INDEXES; more++) await enlarge(backups, 1);
+    const loads = t.mock.method(BlockIndex, 'load');
+    for (const folder of ['data/', 'index/']) {
+      await backups.create();
+      const name = named(backups, folder).at(-1)!;
+      const [bytes, before] = [backups.store.objects.get(name)!, loads.mock.callCount()];
+      await backups.store.delete([name]);
+      await backups.create();
+      assert.equal(loads.mock.callCount(), before + 1, name);
+      backups.store.objects.set(name, bytes);
+    }
   });
 });

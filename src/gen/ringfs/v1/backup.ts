@@ -42,7 +42,11 @@ export interface BackupManifest {
   /** the directory of the client's key, which `path` calls /; empty: the whole tree */
   subtree: string;
   /** its blocks have only bytes of its files */
-  trimmed?: boolean | undefined;
+  trimmed?:
+    | boolean
+    | undefined;
+  /** of the names of all bundles in `indexes`; absent in a small place */
+  bundlesDigest?: number | undefined;
 }
 
 export interface BackupSums {
@@ -138,6 +142,7 @@ function createBaseBackupManifest(): BackupManifest {
     addresses: [],
     subtree: "",
     trimmed: undefined,
+    bundlesDigest: undefined,
   };
 }
 
@@ -190,6 +195,9 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     if (message.trimmed !== undefined) {
       writer.uint32(128).bool(message.trimmed);
+    }
+    if (message.bundlesDigest !== undefined) {
+      writer.uint32(136).uint32(message.bundlesDigest);
     }
     return writer;
   },
@@ -333,6 +341,14 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.trimmed = reader.bool();
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.bundlesDigest = reader.uint32();
             continue;
           }
         }
