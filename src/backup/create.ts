@@ -141,7 +141,7 @@ interface Stored extends Pick<Created, 'noBase' | 'sent' | 'omittedPaths'> {
   readonly indexes: readonly string[];
 }
 
-/** The content of the last backup. Undefined if the directory or the place may have changed since. */
+/** The content of the last backup. Undefined if the directory or the place may have changed. */
 async function sameContent(c: Run, last: Backup, snapshot: Snapshot): Promise<Stored | undefined> {
   const { root, page, sums, bundlesDigest } = last;
   if (bundlesDigest === undefined || !(await unchangedSince(c, last, snapshot, [root]))?.has(root)) {

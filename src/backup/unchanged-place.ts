@@ -35,7 +35,7 @@ export async function digestOfBundles(
 
 /**
  * The indexes of `last`, if the place has the same indexes and bundles as then, and a sample of
- * both is sound. Each prune, repair and note of damage changes the indexes. Throws ObjectStoreError.
+ * both is sound. A prune, a repair or a note of damage is a new index. Throws ObjectStoreError.
  */
 export async function indexesIfUnchanged(
   c: Components,

@@ -4,7 +4,7 @@ const TRIES_MAX = 10;
 
 /**
  * Removes a folder that may hold the log of a mount. The processes of a mount write their last
- * lines after the unmount, and make a removed log anew. `maxRetries` of Node.js 20 misses new files.
+ * lines after the unmount, and make a removed log anew. Node.js 20's `maxRetries` misses that.
  */
 export function removeFolder(folder: string): void {
   for (let tries = 1; ; tries++) {
