@@ -5,6 +5,8 @@ const VERBS: Readonly<Record<string, string>> = {
   repair: 'sends missing copies',
   scrub: 'scrubs its blocks',
   compaction: 'frees the space of deleted blocks',
+  gc: 'collects garbage',
+  removal: 'checks the blocks for the removal of',
 };
 const UNITS = [
   ['day', 86_400_000],
@@ -16,24 +18,27 @@ const NODES_NAMED_MAX = 3;
 
 interface NodeJobs {
   readonly id: string;
+  readonly jobs?: readonly JobStatus[];
   readonly ring: { readonly jobs: readonly JobStatus[] } | null;
 }
 
-/** What `ringfs status` says about the long jobs of the block nodes. */
+/** What `ringfs status` says about the long jobs of the leader and the block nodes. */
 export function jobLines(servers: readonly NodeJobs[]): string[] {
   return Object.entries(VERBS).flatMap(([name, verb]) => {
-    const runs = servers.flatMap(({ id, ring }) =>
-      (ring?.jobs ?? []).filter((job) => job.name === name).map((job) => ({ id, job })),
+    const runs = servers.flatMap(({ id, jobs = [], ring }) =>
+      [...jobs, ...(ring?.jobs ?? [])].filter((job) => job.name === name).map((job) => ({ id, job })),
     );
     const lines = runs
       .toSorted((a, b) => (b.job.remainingMs ?? 0) - (a.job.remainingMs ?? 0))
-      .map(({ id, job }) => `${id} ${verb}: ${progressText(job)}`);
+      .map(
+        ({ id, job }) => `${id} ${verb}${job.node === undefined ? '' : ` ${job.node}`}: ${progressText(job)}`,
+      );
     if (lines.length <= NODES_NAMED_MAX) return lines;
     return [`${lines[0]}; ${lines.length - 1} more nodes do the same`];
   });
 }
 
-function progressText({ doneBytes, totalBytes, remainingMs, slowed }: JobStatus): string {
+export function progressText({ doneBytes, totalBytes, remainingMs, slowed }: JobStatus): string {
   const percent = Math.min(99, Math.floor((100 * doneBytes) / Math.max(1, totalBytes)));
   return [
     `${percent} % done`,

@@ -11,7 +11,7 @@ import type {
   ServerStatus,
   SilentClient,
 } from '../../gen/ringfs/v1/admin.ts';
-import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
+import type { JobStatus, NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { LastBackup } from '../../gen/ringfs/v1/last_backups.ts';
 import { BlockNodeMode, type ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
@@ -43,6 +43,8 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly requests?: readonly RequestCount[];
   readonly raft: RaftStatus | null;
   readonly ring: RingReport | null;
+  /** Only of the leader, and absent if none is under way. `ring` has those of a block node. */
+  readonly jobs?: readonly JobStatus[];
   /** Only of the leader, and not for the key of a client. */
   readonly silentClients?: readonly SilentClient[] | undefined;
   /** The same. Absent without tiers. */
@@ -134,6 +136,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     ...(status.tiers.length > 0 && { tiers: tierReports(status.tiers) }),
     ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     ...(status.lastBackups && { lastBackups: status.lastBackups.backups }),
+    ...(status.jobs.length > 0 && { jobs: status.jobs }),
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,

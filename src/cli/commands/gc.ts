@@ -3,6 +3,7 @@ import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
+import { progressText } from '../../admin/health/job-lines.ts';
 import { deniedError, requireAnswer } from '../../admin/no-servers.ts';
 import type {
   GarbageOfCluster,
@@ -13,14 +14,15 @@ import type {
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { didOrWould, formatBytes, numbered, report, table } from '../../text/output.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { formatDuration } from '../../text/values.ts';
 import type { GcFlags } from '../definitions/administration.ts';
 
-/** Long, because the leader deletes all garbage that is due. */
+/** Long, because a server of release 0.4.0 answers only at the end. */
 const PASS_TIMEOUT_MS = 600_000;
-/** A block node answers after this time, and goes on with its compaction. */
-const NODE_WAIT_MS = 5_000;
+/** A server answers after this time, and goes on with its work. */
+const WAIT_MS = 5_000;
 const LOOK_TIMEOUT_MS = 30_000;
 
 const PAST = 'To delete the history, run: ringfs gc --history 0';
@@ -42,8 +44,8 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   let cluster: GarbageOfCluster | undefined;
   const begun: NodeAt[] = [];
   for (const { address } of order) {
-    const request = { dryRun, release: flags.release, olderThanMs, historyMs, waitMs: NODE_WAIT_MS };
-    const reply = await garbageAt(address, request);
+    const request = { dryRun, release: flags.release, olderThanMs, historyMs, waitMs: WAIT_MS };
+    const reply = await untilCollected(address, request);
     cluster ??= reply.cluster;
     if (reply.node !== undefined) begun.push({ address, node: reply.node });
   }
@@ -73,6 +75,20 @@ function garbageAt(address: string, request: GarbageRequest): Promise<GarbageRep
   );
 }
 
+/** Waits for the leader's part, however long that takes. */
+async function untilCollected(address: string, request: GarbageRequest): Promise<GarbageReply> {
+  using bar = new ProgressBar();
+  let reply = await garbageAt(address, request);
+  if (reply.unfinished === undefined) return reply;
+  while (reply.unfinished !== undefined) {
+    const text = `the leader goes on if you end this command: ${progressText(reply.unfinished)}`;
+    bar.show(0, 0, request.dryRun ? 'the leader counts the garbage' : text);
+    reply = await garbageAt(address, { ...request, resumesLeader: true });
+  }
+  if (reply.cluster === undefined) throw new CliError('the leader has changed', 'run the command again');
+  return reply;
+}
+
 interface NodeAt {
   readonly address: string;
   readonly node: GarbageOfNode;
@@ -89,7 +105,7 @@ async function untilFreed(begun: readonly NodeAt[]): Promise<GarbageOfNode[]> {
   const nodes: GarbageOfNode[] = [];
   for (let { address, node } of begun) {
     while (node.unfinished === true) {
-      const reply = await garbageAt(address, { dryRun: false, resumes: true, waitMs: NODE_WAIT_MS });
+      const reply = await garbageAt(address, { dryRun: false, resumes: true, waitMs: WAIT_MS });
       if (reply.node === undefined) {
         throw new CliError(`${node.id} is no block node any more`, 'see: ringfs status');
       }

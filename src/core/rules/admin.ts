@@ -61,6 +61,7 @@ export const garbageRequest: Rule<GarbageRequest> = message({
   historyMs: free,
   waitMs: free,
   resumes: free,
+  resumesLeader: free,
   eraseGarbage: free,
   eraseFilesUpTo: free,
 });

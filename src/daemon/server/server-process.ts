@@ -9,14 +9,7 @@ import { readLastBackups } from '../../core/namespace/last-backups.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
-import type {
-  GarbageReply,
-  GarbageRequest,
-  KeyStatus,
-  RequestCount,
-  ServerChoices,
-  ServerStatus,
-} from '../../gen/ringfs/v1/admin.ts';
+import type { KeyStatus, RequestCount, ServerChoices, ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import { healthConnector } from '../../io/grpc/connectors.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
@@ -45,6 +38,7 @@ import { BlockRole } from './block-role.ts';
 import { enrolmentHandlers } from './enrolment-handlers.ts';
 import { eraseStep, isErasure } from './erasure.ts';
 import { FirstStart } from './first-start.ts';
+import { garbageStep } from './garbage-step.ts';
 import type { MetaRole } from './meta-role.ts';
 import { refuseClone } from './refuse-clone.ts';
 import type { RoleComponents } from './role-components.ts';
@@ -255,7 +249,7 @@ export class ServerProcess implements MetricsSource {
         return await this.#meta.dumps.open();
       },
       garbage: (request) => {
-        if (!isErasure(request)) return this.#garbage(request);
+        if (!isErasure(request)) return garbageStep({ meta: this.#meta, block: this.#block }, request);
         const isRunning =
           this.#state === 'running' && (this.#supervised === undefined || this.#meta !== undefined);
         return eraseStep({ meta: this.#meta, block: this.#block, timers: this.#timers, isRunning }, request);
@@ -312,6 +306,7 @@ export class ServerProcess implements MetricsSource {
       history: await this.#meta?.server.history(),
       tiers: (await this.#meta?.server.tiers()) ?? [],
       mirror: await this.#meta?.server.mirror(),
+      jobs: this.#meta?.server.jobs.statuses() ?? [],
       choices: this.#choices(),
       levelMax: LEVEL_MAX,
       metadataRepair: this.#supervised?.supervisor.report.status(),
@@ -405,27 +400,6 @@ export class ServerProcess implements MetricsSource {
         skippedCopies: block.server.replication.skippedCopies,
       }),
     });
-  }
-
-  async #garbage(request: GarbageRequest): Promise<GarbageReply> {
-    const { dryRun, olderThanMs, historyMs, release, resumes } = request;
-    if (resumes === true) return { cluster: undefined, node: await this.#garbageOfNode(request) };
-    if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
-    if (!dryRun) await this.#meta?.server.sweepPast(historyMs);
-    const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
-    if (releases) await this.#meta?.grace.release(olderThanMs);
-    const cluster = await this.#meta?.server.garbage(!dryRun);
-    return { cluster, node: await this.#garbageOfNode(request) };
-  }
-
-  async #garbageOfNode(request: GarbageRequest): Promise<GarbageReply['node']> {
-    const block = this.#block;
-    if (block === undefined) return undefined;
-    const isDone = request.dryRun || (await block.server.reclaim(request));
-    const { nodeId: id, blocks, storedBytes, ...info } = await block.server.info();
-    const { fileBytes = 0, deadBytes = 0, deletedBlocks = 0, deletedBytes = 0 } = info;
-    const node = { id, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes };
-    return isDone ? node : { ...node, unfinished: true };
   }
 
   #health(block: NodeInfo | undefined): Health {

@@ -29,11 +29,12 @@ import type {
 } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
+import { LeaderJobs } from './admin/leader-jobs.ts';
 import type { ClientConnection } from './admin/list-clients.ts';
 import { listSessions } from './admin/list-sessions.ts';
+import { manageAsJob } from './admin/manage-block-nodes.ts';
 import { manageClients } from './admin/manage-clients.ts';
 import { tierStatuses } from './admin/manage-tiers.ts';
-import { NodeChanges } from './admin/node-changes.ts';
 import { raiseLevel } from './admin/raise-level.ts';
 import { readPoint } from './handlers/read-point.ts';
 import { CoherenceCounters } from './leader/coherence/counters.ts';
@@ -84,10 +85,10 @@ export class MetaServer {
   readonly #options: MetaServerOptions;
   readonly #streams = new Set<ClientStream>();
   readonly #context: ServerContext;
-  readonly #nodeChanges: NodeChanges;
   readonly #counters: RequestCounters = { requests: 0, failed: 0, notLeader: 0, overloaded: 0 };
   readonly #requests = new RequestStats();
   readonly unleased: UnleasedReads;
+  readonly jobs: LeaderJobs;
   #leadership: LeaderState | undefined;
   /** This process has seen a leader at work, itself or another. */
   #knewLeader = false;
@@ -98,7 +99,7 @@ export class MetaServer {
     this.#c = components;
     this.#options = options;
     const { replica, timers } = components;
-    this.#nodeChanges = new NodeChanges(timers);
+    this.jobs = new LeaderJobs(timers);
     const unleased = new UnleasedReads({
       replica,
       timers,
@@ -239,9 +240,9 @@ export class MetaServer {
    * Turns the past that is not needed into garbage, also the history that is older than `keepMs`.
    * Only the leader does anything. Throws WrongClusterError.
    */
-  async sweepPast(keepMs?: number): Promise<void> {
+  async sweepPast(keepMs?: number, onSwept?: (part: number) => void): Promise<void> {
     if (keepMs !== undefined) await this.#unfenced()?.past.history.expiry.shorten(keepMs);
-    await this.#unfenced()?.past.sweeper.sweepNow();
+    await this.#unfenced()?.past.sweeper.sweepNow(onSwept);
   }
 
   /** Throws NotLeaderError, WrongClusterError, and what `eraseGarbage` throws. */
@@ -291,7 +292,8 @@ export class MetaServer {
       const { registry, signal } = this.#leading().lead;
       const cluster = await readCluster(replica.state);
       if (hasCopies === undefined || cluster === undefined) throw new NotLeaderError(replica.leader());
-      return await this.#nodeChanges.manage(
+      return await manageAsJob(
+        this.jobs,
         { replica, registry, hasCopies, replicas: cluster.replicas, signal },
         request,
       );

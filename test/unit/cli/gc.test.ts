@@ -4,12 +4,12 @@ import { runGc } from '../../../src/cli/commands/gc.ts';
 import {
   GarbageOfCluster,
   GarbageOfNode,
-  GarbageReply,
+  type GarbageReply,
   type GarbageRequest,
-  RaftStatus,
-  ServerStatus,
+  type ServerStatus,
 } from '../../../src/gen/ringfs/v1/admin.ts';
 import { GrpcServer } from '../../../src/io/grpc/server.ts';
+import { serveAsLeader } from '../../support/cli/serve-leader.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 
 const NONE = new Uint8Array(0);
@@ -17,44 +17,16 @@ const NONE = new Uint8Array(0);
 /** Starts a server that calls itself leader of `term`. Returns its address. */
 async function serveLeader(
   t: TestContext,
-  { term, ...status }: Partial<ServerStatus> & { readonly term: number },
+  status: Partial<ServerStatus> & { readonly term: number },
   onGarbage: (request: GarbageRequest) => unknown = () => {},
   nodeAfter: () => GarbageOfNode | undefined = () => undefined,
 ): Promise<string> {
-  const server = new GrpcServer({ logger: new RecordingLogger() });
-  t.after(() => server.close());
-  let address = '';
-  const unexpected = (): Promise<never> => Promise.reject(new Error('not asked for'));
-  server.addAdmin({
-    status: async () => ({
-      ...ServerStatus.decode(NONE),
-      ...status,
-      address,
-      health: 'ok',
-      raft: { ...RaftStatus.decode(NONE), role: 'leader', term },
-    }),
+  return await serveAsLeader(t, status, {
     garbage: async (request) => {
       onGarbage(request);
-      return { ...GarbageReply.decode(NONE), cluster: GarbageOfCluster.decode(NONE), node: nodeAfter() };
+      return { cluster: GarbageOfCluster.decode(NONE), node: nodeAfter() };
     },
-    changeMembers: unexpected,
-    upgrade: unexpected,
-    readmit: unexpected,
-    checkReplica: unexpected,
-    dump: unexpected,
-    manageBlockNodes: unexpected,
-    clients: unexpected,
-    sessions: unexpected,
-    links: unexpected,
-    revokeOwnKey: unexpected,
-    invitations: unexpected,
-    redeem: unexpected,
-    keepVoters: unexpected,
-    evict: unexpected,
-    bootstrap: unexpected,
   });
-  address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;
-  return address;
 }
 
 describe('ringfs gc', () => {
@@ -84,6 +56,26 @@ describe('ringfs gc', () => {
       [true, undefined],
     ]);
     assert.match(write.mock.calls.map((call) => call.arguments[0]).join(), /being freed on s1/);
+  });
+
+  it('waits in further calls for the leader, and fails if that has stepped down meanwhile', async (t) => {
+    const unfinished = { name: 'gc', doneBytes: 1, totalBytes: 2, slowed: false };
+    const replies: GarbageReply[] = [
+      { unfinished },
+      { cluster: GarbageOfCluster.decode(NONE) },
+      { unfinished },
+      {},
+    ];
+    const calls: unknown[][] = [];
+    const garbage = async ({ resumesLeader, historyMs }: GarbageRequest): Promise<GarbageReply> =>
+      replies[calls.push([resumesLeader, historyMs]) - 1]!;
+    const address = await serveAsLeader(t, { id: 's1', term: 1 }, { garbage });
+    await runGc([address], { json: true, history: 0 });
+    assert.deepEqual(calls, [
+      [undefined, 0],
+      [true, 0],
+    ]);
+    await assert.rejects(runGc([address], { json: true }), /the leader has changed/);
   });
 
   it('begins with the leader of the highest term, not with a deposed one', async (t) => {

@@ -24,6 +24,18 @@ describe('the lines of status about long jobs', () => {
     ]);
   });
 
+  it('include the jobs of the leader', () => {
+    const job = { doneBytes: 1, totalBytes: 2, remainingMs: 3 * HOUR_MS, slowed: false };
+    const jobs = [
+      { ...job, name: 'gc' },
+      { ...job, name: 'removal', node: 'b4' },
+    ];
+    assert.deepEqual(jobLines([{ id: 's1', ring: null, jobs }]), [
+      's1 collects garbage: 50 % done, about 3 hours left',
+      's1 checks the blocks for the removal of b4: 50 % done, about 3 hours left',
+    ]);
+  });
+
   it('are one for a job of many nodes', () => {
     const nodes = Array.from({ length: 100 }, (_, n) => node(`s${n}`, { remainingMs: n * 60_000 }));
     assert.deepEqual(jobLines(nodes), [

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { NodeInfo } from "./block.ts";
+import { JobStatus, NodeInfo } from "./block.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
@@ -199,12 +199,16 @@ export interface GarbageRequest {
   historyMs?:
     | number
     | undefined;
-  /** A block node answers after this time, even if it still frees space. Absent: it answers at the end. */
+  /** The leader and a block node each answer after this time, and go on. Absent: they answer at the end. */
   waitMs?:
     | number
     | undefined;
   /** only waits again for the block node, after GarbageOfNode.unfinished */
   resumes?:
+    | boolean
+    | undefined;
+  /** repeats the request after GarbageReply.unfinished */
+  resumesLeader?:
     | boolean
     | undefined;
   /** ends the hold on copies without a row */
@@ -225,7 +229,11 @@ export interface GarbageReply {
     | GarbageOfCluster
     | undefined;
   /** from a block node */
-  node?: GarbageOfNode | undefined;
+  node?:
+    | GarbageOfNode
+    | undefined;
+  /** in place of both: the leader still works */
+  unfinished?: JobStatus | undefined;
   erasedGarbage?: ErasedGarbage | undefined;
   erasedFiles?:
     | boolean
@@ -373,7 +381,11 @@ export interface ServerStatus {
     | MemoryStatus
     | undefined;
   /** role meta; absent if an operator chooses the voters */
-  votersGoal?: number | undefined;
+  votersGoal?:
+    | number
+    | undefined;
+  /** those of the leader that are under way */
+  jobs: JobStatus[];
 }
 
 export interface MemoryStatus {
@@ -1949,6 +1961,7 @@ function createBaseGarbageRequest(): GarbageRequest {
     historyMs: undefined,
     waitMs: undefined,
     resumes: undefined,
+    resumesLeader: undefined,
     release: undefined,
     eraseGarbage: undefined,
     eraseFilesUpTo: undefined,
@@ -1971,6 +1984,9 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
     }
     if (message.resumes !== undefined) {
       writer.uint32(40).bool(message.resumes);
+    }
+    if (message.resumesLeader !== undefined) {
+      writer.uint32(48).bool(message.resumesLeader);
     }
     if (message.release !== undefined) {
       writer.uint32(320).bool(message.release);
@@ -2037,6 +2053,14 @@ export const GarbageRequest: MessageFns<GarbageRequest> = {
             message.resumes = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.resumesLeader = reader.bool();
+            continue;
+          }
           case 40: {
             if (tag !== 320) {
               break;
@@ -2078,6 +2102,7 @@ function createBaseGarbageReply(): GarbageReply {
   return {
     cluster: undefined,
     node: undefined,
+    unfinished: undefined,
     erasedGarbage: undefined,
     erasedFiles: undefined,
     eraseProblem: undefined,
@@ -2091,6 +2116,9 @@ export const GarbageReply: MessageFns<GarbageReply> = {
     }
     if (message.node !== undefined) {
       GarbageOfNode.encode(message.node, writer.uint32(18).fork()).join();
+    }
+    if (message.unfinished !== undefined) {
+      JobStatus.encode(message.unfinished, writer.uint32(26).fork()).join();
     }
     if (message.erasedGarbage !== undefined) {
       ErasedGarbage.encode(message.erasedGarbage, writer.uint32(482).fork()).join();
@@ -2131,6 +2159,14 @@ export const GarbageReply: MessageFns<GarbageReply> = {
             }
 
             message.node = GarbageOfNode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unfinished = JobStatus.decode(reader, reader.uint32());
             continue;
           }
           case 60: {
@@ -2633,6 +2669,7 @@ function createBaseServerStatus(): ServerStatus {
     findings: undefined,
     memory: undefined,
     votersGoal: undefined,
+    jobs: [],
   };
 }
 
@@ -2742,6 +2779,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.votersGoal !== undefined) {
       writer.uint32(1392).uint32(message.votersGoal);
+    }
+    for (const v of message.jobs) {
+      JobStatus.encode(v!, writer.uint32(1530).fork()).join();
     }
     return writer;
   },
@@ -3037,6 +3077,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.votersGoal = reader.uint32();
+            continue;
+          }
+          case 191: {
+            if (tag !== 1530) {
+              break;
+            }
+
+            message.jobs.push(JobStatus.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -522,9 +522,9 @@ export interface NodeInfo {
   usedBytes?: number | undefined;
 }
 
-/** One run of a long job of a block node. */
+/** One run of a long job. The jobs of the leader count billionths instead of bytes. */
 export interface JobStatus {
-  /** repair, scrub or compaction */
+  /** repair, scrub, compaction or drain; of the leader: gc or removal */
   name: string;
   doneBytes: number;
   totalBytes: number;
@@ -534,6 +534,8 @@ export interface JobStatus {
     | undefined;
   /** clients wait longer, so the job is below its full rate */
   slowed: boolean;
+  /** of a removal */
+  node?: string | undefined;
 }
 
 /** A place in a listing of the blocks in the order of the segments. */
@@ -4174,7 +4176,7 @@ export const NodeInfo: MessageFns<NodeInfo> = {
 };
 
 function createBaseJobStatus(): JobStatus {
-  return { name: "", doneBytes: 0, totalBytes: 0, remainingMs: undefined, slowed: false };
+  return { name: "", doneBytes: 0, totalBytes: 0, remainingMs: undefined, slowed: false, node: undefined };
 }
 
 export const JobStatus: MessageFns<JobStatus> = {
@@ -4193,6 +4195,9 @@ export const JobStatus: MessageFns<JobStatus> = {
     }
     if (message.slowed !== false) {
       writer.uint32(40).bool(message.slowed);
+    }
+    if (message.node !== undefined) {
+      writer.uint32(50).string(message.node);
     }
     return writer;
   },
@@ -4248,6 +4253,14 @@ export const JobStatus: MessageFns<JobStatus> = {
             }
 
             message.slowed = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.node = reader.string();
             continue;
           }
         }

@@ -1,3 +1,4 @@
+import { onAbort } from '../../../base/abort.ts';
 import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import { candidatesOf, codeRefusal } from '../../../core/tiers/members.ts';
@@ -13,6 +14,7 @@ import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockNodeRegistry } from '../leader/block-nodes/block-node-registry.ts';
 import { type HasCopies, removalCost } from '../leader/block-nodes/removal-cost.ts';
 import { isTransient, type Replica } from '../replica/replica.ts';
+import type { LeaderJobs } from './leader-jobs.ts';
 
 export interface ManageBlockNodesComponents {
   readonly replica: Pick<Replica, 'state' | 'readBarrier'>;
@@ -28,7 +30,7 @@ export interface ManageBlockNodesComponents {
 type Result = NonNullable<BlockNodesReply['result']>;
 
 /** The change is refused. The operator sees the reason and the hint. */
-export class Refusal extends Error {
+class Refusal extends Error {
   override readonly name = 'Refusal';
   readonly hint: string;
   constructor(reason: string, hint: string) {
@@ -40,6 +42,37 @@ export class Refusal extends Error {
 /** The change is not possible yet. The operator can try again soon. */
 class RetryLater extends Error {
   override readonly name = 'RetryLater';
+}
+
+/**
+ * `manageBlockNodes` as a job, because a removal checks all blocks. An equal request joins it, and
+ * another change of the same node ends it.
+ */
+export async function manageAsJob(
+  jobs: LeaderJobs,
+  components: ManageBlockNodesComponents,
+  request: BlockNodesRequest,
+): Promise<Result> {
+  const asked = request.change ?? request.trial;
+  if (asked === undefined) return await manageBlockNodes(components, request);
+  const { id, mode, force } = asked;
+  const call = {
+    key: `${request.change === undefined ? 'trial' : 'change'} ${id}`,
+    options: `${mode} ${force}`,
+    shown: mode === BlockNodeMode.REMOVED ? { name: 'removal', node: id } : undefined,
+    waitMs: request.waitMs,
+  };
+  const answer = await jobs.ask(call, (replaced, onChecked) => {
+    const stop = new AbortController();
+    onAbort(replaced, () =>
+      stop.abort(new Refusal(`another command has changed ${id}`, 'see: ringfs node list')),
+    );
+    const signal = AbortSignal.any([components.signal, stop.signal]);
+    return manageBlockNodes({ ...components, signal, onChecked }, request);
+  });
+  return 'done' in answer
+    ? answer.done
+    : { $case: 'checked', value: answer.job.doneBytes / answer.job.totalBytes };
 }
 
 /**

@@ -101,6 +101,15 @@ describe('history', () => {
       assert.ok(moments >= 10 && moments <= 12, `${moments}`);
     }));
 
+  it('tells the caller of a sweep which part of the rows it has read', () =>
+    Site.run(async (site) => {
+      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
+      for (const text of ['one', 'two', 'three']) await site.saved(file, text);
+      const parts: number[] = [];
+      await site.cluster.leader!.server.sweepPast(undefined, (part) => parts.push(part));
+      assert.ok(parts[0]! > 0 && parts[0]! < 1 && parts.at(-1) === 1, parts.join());
+    }));
+
   it('says why a time is not there', () =>
     Site.run(async (site) => {
       for (const [when, message] of [

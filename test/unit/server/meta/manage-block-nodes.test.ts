@@ -135,7 +135,10 @@ describe('a removal whose check takes long', () => {
   it('goes on between the calls, checks each block once, and keeps its result for the next call', async () => {
     const { nodes, ask, modeAtEnd } = await scene();
     assert.equal(await ask(), 'checked');
+    const shown = () => nodes.fixture.server.jobs.statuses().map(({ name, node }) => `${name} ${node}`);
+    assert.deepEqual(shown(), ['removal n3']);
     assert.equal(await modeAtEnd(), REMOVED);
+    assert.deepEqual(shown(), []);
     assert.equal(await ask(), 'nodes');
     assert.equal(nodes.asked, 2);
   });

@@ -36,6 +36,9 @@ interface Left {
   readonly limits: string;
 }
 
+/** Gets the part of the rows that the present pass has read. */
+type OnSwept = (part: number) => void;
+
 const NOTHING_LEFT: Left = { rows: 0, historyBytes: 0, limits: '' };
 
 /**
@@ -51,8 +54,8 @@ export class Sweeper extends Chore {
   #deletionsSwept = 0;
   #releases = 0;
   #releasesSwept = 0;
-  /** Callers of `sweepNow` that wait. */
-  #waiting = 0;
+  /** The callers of `sweepNow` that wait. */
+  readonly #waiting = new Set<{ readonly onSwept: OnSwept | undefined }>();
 
   constructor(components: SweeperComponents) {
     super(components, {
@@ -64,10 +67,11 @@ export class Sweeper extends Chore {
   }
 
   /** Resolves after a hurried pass. Never rejects. */
-  async sweepNow(): Promise<void> {
-    this.#waiting++;
+  async sweepNow(onSwept?: OnSwept): Promise<void> {
+    const caller = { onSwept };
+    this.#waiting.add(caller);
     await this.wake();
-    this.#waiting--;
+    this.#waiting.delete(caller);
   }
 
   /** Like `sweepNow`, but judges all rows again. Resolves with false if the pass has failed. */
@@ -106,12 +110,16 @@ export class Sweeper extends Chore {
     const horizons = await Horizons.of(source, retentions, ticker.elapsedMs());
     const limits = `${deletions + releases}/${oldest?.index}/${horizons.key}`;
     if (totals.pastRows === 0) this.#left = NOTHING_LEFT;
-    else if (totals.pastRows !== this.#left.rows || limits !== this.#left.limits || this.#waiting > 0) {
+    else if (totals.pastRows !== this.#left.rows || limits !== this.#left.limits || this.#waiting.size > 0) {
       const listSnapshots = async (): Promise<readonly Scope[]> => (await catalog.read()).snapshots;
       const thinning = new Thinning(source);
       const judge = new Judge({ source, scopes, listSnapshots, horizons, thinning }, this.#judgedUpTo);
-      let forgotten = 0;
-      for (const table of PAST_TABLES) forgotten += await this.#sweep(judge, table);
+      let [forgotten, read] = [0, 0];
+      const onPage = (rows: number): void => {
+        read += rows;
+        for (const { onSwept } of this.#waiting) onSwept?.(Math.min(1, read / totals.pastRows));
+      };
+      for (const table of PAST_TABLES) forgotten += await this.#sweep(judge, table, onPage);
       this.#judgedUpTo = Math.min(index, oldest?.index ?? index);
       this.#left = { rows: totals.pastRows - forgotten, historyBytes: judge.keptBytes, limits };
     }
@@ -122,7 +130,7 @@ export class Sweeper extends Chore {
   }
 
   /** Returns the number of deleted rows. */
-  async #sweep(judge: Judge, table: number): Promise<number> {
+  async #sweep(judge: Judge, table: number, onPage: (rows: number) => void): Promise<number> {
     const { replica, timers, signal } = this.#c;
     let forgotten = 0;
     for (let range = tableRange(table); ; ) {
@@ -133,8 +141,9 @@ export class Sweeper extends Chore {
       const rows = await judge.needless(page);
       signal.throwIfAborted();
       if (rows.length > 0) forgotten += await proposeOrFail(replica, { $case: 'forget', value: { rows } });
+      onPage(page.length);
       range = { ...range, lt: last[0] };
-      const isHurried = this.#waiting > 0 || this.#deletions !== this.#deletionsSwept;
+      const isHurried = this.#waiting.size > 0 || this.#deletions !== this.#deletionsSwept;
       const factor = isHurried ? SWEEP_HURRIED_PAUSE_FACTOR : SWEEP_PAUSE_FACTOR;
       await pauseAfterStep(this.#c, startMs, { factor, pauseMsMax: SWEEP_CHECK_MS });
     }
