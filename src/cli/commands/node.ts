@@ -14,6 +14,9 @@ import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { formatBytes, numbered, report, table } from '../../text/output.ts';
 import type { DrainFlags, NodeRemoveFlags } from '../definitions/administration.ts';
 
+/** Advice is not worth a long wait for a leader. */
+const ADVICE_WAIT_SEC = 10;
+
 function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
   const reports = reportsOf(nodes);
   const { cost } = nodes;
@@ -34,8 +37,18 @@ function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
   ]);
 }
 
-const isMember = async (flags: ClusterFlags, id: string): Promise<boolean> =>
-  find(await clientOf(flags).members(), id) !== undefined;
+/**
+ * The next step for a server with metadata, or for one without. The change has been made, so a
+ * leader that does not answer any more must not fail the command.
+ */
+async function adviceOn(flags: ClusterFlags, id: string, ofMember: string, ofOther: string): Promise<string> {
+  try {
+    const client = clientOf({ ...flags, timeout: Math.min(flags.timeout, ADVICE_WAIT_SEC) });
+    return find(await client.members(), id) === undefined ? ofOther : ofMember;
+  } catch {
+    return 'before you stop it, see whether it has metadata: ringfs cluster list';
+  }
+}
 
 export async function runNodeList(flags: ClusterFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).list();
@@ -57,9 +70,12 @@ export async function runNodeDrain(id: string, flags: DrainFlags): Promise<void>
   }
   const drained = await drainWithProgress(client, id, flags);
   if (!force) checkOwnersAnswer(id, drained);
-  const next = (await isMember(flags, id))
-    ? `it also has metadata; to remove the whole server: ringfs cluster remove ${id}`
-    : `stop it, then: ringfs node remove ${id}`;
+  const next = await adviceOn(
+    flags,
+    id,
+    `it also has metadata; to remove the whole server: ringfs cluster remove ${id}`,
+    `stop it, then: ringfs node remove ${id}`,
+  );
   print(flags, drained, `${id} has handed over all blocks: ${next}`);
 }
 
@@ -81,8 +97,11 @@ export async function runNodeRemove(id: string, flags: NodeRemoveFlags): Promise
   );
   if (flags.dryRun === true) return print(flags, nodes, `would remove ${id}; ${expectedCost(nodes.cost)}`);
   warnOfCost(id, nodes.cost);
-  const next = (await isMember(flags, id))
-    ? `it still has metadata, so before you stop it for good: ringfs cluster remove ${id}`
-    : 'stop its process';
+  const next = await adviceOn(
+    flags,
+    id,
+    `it still has metadata, so before you stop it for good: ringfs cluster remove ${id}`,
+    'stop its process',
+  );
   print(flags, nodes, `${id} was removed; ${next}`);
 }

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { checkOwnersAnswer, NodeClient, type NodeReport, reportsOf } from '../../../src/admin/node-client.ts';
+import { runNodeDrain, runNodeRemove } from '../../../src/cli/commands/node.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
+import { serveAsLeader } from '../../support/cli/serve-leader.ts';
 
 const NO_STATUS = ServerStatus.decode(new Uint8Array(0));
 const NO_RAFT = RaftStatus.decode(new Uint8Array(0));
@@ -148,4 +150,25 @@ describe('a client of the registry of block nodes', () => {
       ],
     );
   });
+});
+
+describe('a command that has changed a block node', () => {
+  for (const [run, calls] of [
+    [runNodeRemove, 1],
+    [runNodeDrain, 2],
+  ] as const) {
+    it(`succeeds if no leader tells the members afterwards: ${run.name}`, async (t) => {
+      const flags = { servers: [] as string[], timeout: 600, json: true, wait: true } as const;
+      let asked = 0;
+      const manageBlockNodes = async (): Promise<BlockNodesReply> => {
+        // The search for the next leader gives up at once.
+        if (++asked === calls) Object.assign(flags, { timeout: 0 });
+        return { result: answer(draining(0, true)) };
+      };
+      flags.servers.push(
+        await serveAsLeader(t, { id: 's1', term: 1 }, { manageBlockNodes }, () => asked < calls),
+      );
+      await run('s4', flags);
+    });
+  }
 });
