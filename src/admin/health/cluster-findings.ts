@@ -5,6 +5,7 @@ import { allDownError } from '../no-servers.ts';
 import type { ClusterReport, ServerReport } from './cluster-report.ts';
 import { hasOnlyFaults } from './faults.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
+import { progressText } from './job-lines.ts';
 import { noticesOf } from './notices.ts';
 
 /** Below this part of a disk, a node soon accepts no blocks any more. */
@@ -111,5 +112,6 @@ export function drainFinding({ id, ring }: ServerReport): readonly Finding[] {
   const { drain } = ring;
   const left =
     drain === null ? '' : `: ${numbered(drain.blocksLeft, 'block')} (${formatBytes(drain.bytesLeft)}) left`;
-  return [ok(`${id} is handing over its blocks${left}`)];
+  const job = ring.jobs.find(({ name }) => name === 'drain');
+  return [ok(`${id} is handing over its blocks${left}${job === undefined ? '' : `; ${progressText(job)}`}`)];
 }

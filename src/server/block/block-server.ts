@@ -36,6 +36,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { JobPace } from '../../ports/long-job.ts';
 import type { ReplyMemory, RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
 import type { BlockContext } from './context.ts';
+import { DrainJob } from './drain.ts';
 import { ExcessReplicas } from './excess-replicas.ts';
 import { afterHello } from './greeting.ts';
 import { drainProgress, nodeInfo } from './handlers/info.ts';
@@ -187,6 +188,7 @@ export class BlockServer {
     this.#context = {
       ...own,
       ...parts,
+      drainJob: new DrainJob(timers),
       gets: new Semaphore(Math.floor(replyBytes / BLOCK_SIZE_BYTES_MAX), {
         waitersMax: BLOCK_REQUESTS_WAITING_MAX,
       }),

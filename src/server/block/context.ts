@@ -2,6 +2,7 @@ import type { Semaphore } from '../../base/async.ts';
 import type { Buffers } from '../../base/buffer-pool.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { ClientWaits } from '../../ports/client-waits.ts';
+import type { DrainJob } from './drain.ts';
 import type { ExcessReplicas } from './excess-replicas.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { RegistryView } from './registry-view.ts';
@@ -20,6 +21,7 @@ export interface BlockContext {
   readonly local: LocalBlocks;
   readonly replication: Replication;
   readonly repair: Repair;
+  readonly drainJob: DrainJob;
   readonly excess: ExcessReplicas;
   readonly scrub: Scrub;
   readonly tiers: Tiers | undefined;

@@ -1,4 +1,7 @@
+import type { JobStatus } from '../../gen/ringfs/v1/block.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { JobProgress } from '../../ports/long-job.ts';
 
 export interface Amount {
   readonly blocks: number;
@@ -108,5 +111,39 @@ export class WalkProgress {
     const before = this.#leftBefore ?? this.#total;
     const rest = this.#total.blocks === 0 ? 0 : Math.max(0, 1 - this.#checked.blocks / this.#total.blocks);
     return plus(this.#left, { blocks: before.blocks * rest, bytes: before.bytes * rest });
+  }
+}
+
+/**
+ * A drain as a long job. The other owners send most copies, so a walk of this node says nothing
+ * about the end. The estimate follows the bytes that are left.
+ */
+export class DrainJob {
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  #progress: JobProgress | undefined;
+  /** A walk has ended since the drain or the process began. Before that, `bytesLeft` is a guess. */
+  #hasCounted = false;
+
+  constructor(clock: Pick<Clock, 'nowMs'>) {
+    this.#clock = clock;
+  }
+
+  /** `heldBytes`: of all copies and fragments on this node. */
+  note(drain: DrainProgress | undefined, heldBytes: number, walking: boolean): void {
+    if (drain === undefined || drain.done) {
+      [this.#progress, this.#hasCounted] = [undefined, false];
+      return;
+    }
+    const totalBytes = Math.max(this.#progress?.totalBytes ?? 0, heldBytes, drain.bytesLeft);
+    const doneBytes = totalBytes - drain.bytesLeft;
+    if (!this.#hasCounted) this.#progress = new JobProgress(this.#clock, totalBytes, doneBytes);
+    else Object.assign(this.#progress!, { totalBytes, doneBytes });
+    this.#hasCounted ||= !walking && doneBytes > 0;
+  }
+
+  /** `repair`: the job of this node, if its walk sends copies. */
+  status(repair: JobStatus | undefined): JobStatus | undefined {
+    const job = this.#progress?.status('drain', repair?.slowed ?? false);
+    return job && { ...job, remainingMs: job.remainingMs ?? repair?.remainingMs };
   }
 }

@@ -48,15 +48,24 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     repair: { ...repair.progress(), ...excess.progress(), ...(stats.blocks === 0 && { unsettled: false }) },
     domains: registry.domains,
     replicas,
-    jobs: [repair.job(), stats.compaction, scrub.job()].filter((job) => job !== undefined),
+    jobs: [repair.job(), stats.compaction, scrub.job(), context.drainJob.status(repair.job())].filter(
+      (job) => job !== undefined,
+    ),
     readOnly: availableBytes < BLOCK_SIZE_BYTES_MAX,
   };
 }
 
-/** Undefined unless this node drains. Its fragments count as blocks. */
-export async function drainProgress({ repair, tiers }: BlockContext): Promise<DrainProgress | undefined> {
+/** Undefined unless this node drains. Its fragments count as blocks. It updates `drainJob`. */
+export async function drainProgress(context: BlockContext): Promise<DrainProgress | undefined> {
+  const { repair, tiers, local, drainJob } = context;
   const copies = await repair.drainProgress();
   const { fragments = 0, bytes = 0 } = tiers?.held ?? {};
-  if (copies === undefined || fragments === 0) return copies;
-  return { blocksLeft: copies.blocksLeft + fragments, bytesLeft: copies.bytesLeft + bytes, done: false };
+  const drain = copies && {
+    blocksLeft: copies.blocksLeft + fragments,
+    bytesLeft: copies.bytesLeft + bytes,
+    done: copies.done && fragments === 0,
+  };
+  const { walking } = repair.progress();
+  drainJob.note(drain, drain === undefined ? 0 : (await local.stats()).storedBytes + bytes, walking);
+  return drain;
 }

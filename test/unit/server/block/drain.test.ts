@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BlockErrorCode, type NodeInfo } from '../../../../src/gen/ringfs/v1/block.ts';
+import { BlockErrorCode, type JobStatus, type NodeInfo } from '../../../../src/gen/ringfs/v1/block.ts';
 import { BlockNodeMode } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { WalkProgress } from '../../../../src/server/block/drain.ts';
 import { BlockCluster, errorCode } from '../../../support/blocks/block-cluster.ts';
@@ -62,6 +62,38 @@ describe('a draining block node', () => {
     const copies = blocks.reduce((sum, block) => sum + cluster.holders(block).length, 0);
     assert.ok(copies - copiesBefore >= held.length, 'a new copy of each of its blocks');
     assert.equal(sent, copies - copiesBefore, 'none was sent twice');
+    await cluster.stop();
+  });
+
+  it('estimates its end while other nodes send the copies, also after its restart', async () => {
+    const names = ['a', 'b', 'c', 'd'];
+    const cluster = await ringOf(names);
+    await putAll(cluster, testBlocks(80));
+    // The new owners take one block a second.
+    let freeMs = 0;
+    for (const name of ['a', 'c', 'd']) {
+      cluster.node(name).store.beforePut = () => {
+        freeMs = Math.max(freeMs, cluster.timers.nowMs()) + 1_000;
+        return cluster.timers.sleep(freeMs - cluster.timers.nowMs());
+      };
+    }
+    const jobAfter = async (seconds: number): Promise<JobStatus | undefined> => {
+      cluster.tellRegistry({ b: { ...DRAINING, agreed: true } });
+      for (let at = 0; at < seconds; at++) {
+        await infoOf(cluster, 'b');
+        await cluster.timers.advance(1_000);
+      }
+      return (await infoOf(cluster, 'b')).jobs.find(({ name }) => name === 'drain');
+    };
+    const before = await jobAfter(20);
+    await cluster.kill('b');
+    cluster.start('b');
+    const after = await jobAfter(15);
+    assert.ok(before && after && after.doneBytes > before.doneBytes, JSON.stringify([before, after]));
+    const endMs = cluster.timers.nowMs() + after.remainingMs!;
+    while ((await jobAfter(1)) !== undefined) assert.ok(cluster.timers.nowMs() < endMs + 15_000);
+    assert.ok(before.remainingMs! > after.remainingMs! && cluster.timers.nowMs() > endMs - 15_000);
+    assert.equal((await infoOf(cluster, 'b')).drain?.done, true);
     await cluster.stop();
   });
 
