@@ -1,6 +1,6 @@
 /**
- * What the long jobs of a block node share: a pace, a progress with an estimated end, and a stored
- * position. A job runs as a `Chore`. See docs/internals/blocks.md.
+ * What the long jobs share: a pace, a progress with an estimated end, and a stored
+ * position. A job of a block node runs as a `Chore`. See docs/internals/blocks.md.
  */
 
 import type { AbortSignalLike } from '../base/abort.ts';
@@ -14,7 +14,7 @@ import type { Logger } from './logger.ts';
 /** An estimate from a shorter time would be a guess. */
 const ESTIMATE_AFTER_MS = 2_000;
 /** A kill repeats at most this much of a job. */
-const SAVE_INTERVAL_MS = 1_000;
+export const SAVE_INTERVAL_MS = 1_000;
 
 /** Limits a job to its full rate, and to less while clients wait longer. */
 export class JobPace extends RateLimiter {

@@ -1,15 +1,14 @@
 import { TaskGroup } from '../../base/async.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { BLOCK_ID_BYTES, FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX, MIB } from '../../base/limits.ts';
+import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
-import { holdsByBlock } from '../../core/namespace/check/content.ts';
 import type { Finding } from '../../core/namespace/check/finding.ts';
-import { type Scratch, TAG, tagRange } from '../../core/namespace/check/scratch.ts';
-import { fold, join, taggedRows } from '../../core/namespace/check/streams.ts';
-import { type KeyRange, readU32 } from '../../core/namespace/keys.ts';
+import type { Scratch } from '../../core/namespace/check/scratch.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { BlockFinding, Census, CopyFinding, Question, ReferencedBlock } from './census.ts';
 import { DamageBook, type DamagedBlock, type Verdict } from './damage.ts';
+import type { FsckPosition } from './position.ts';
+import { pages, referenced } from './referenced.ts';
 
 export interface FsckComponents {
   /** The metadata as of one index. */
@@ -20,6 +19,8 @@ export interface FsckComponents {
   readonly census: Census;
   /** Tells which of these blocks a file refers to now. */
   readonly stillKnown: (ids: readonly Uint8Array[]) => Promise<readonly boolean[]>;
+  /** Absent: the check cannot be resumed. */
+  readonly position?: FsckPosition | undefined;
   readonly onProgress: (progress: FsckProgress) => void;
 }
 
@@ -35,6 +36,8 @@ export interface FsckProgress {
   readonly done: number;
   readonly total: number;
   readonly bytes: number;
+  /** The blocks of `done` that an earlier part has read. */
+  readonly readBefore?: number;
 }
 
 export type NodeSums = Record<CopyFinding, number>;
@@ -67,11 +70,10 @@ export interface FsckResult {
   readonly book: DamageBook;
   /** Damaged blocks that only snapshots have. `book` lists no file for them. */
   readonly damagedInSnapshots: number;
+  /** Blocks that an earlier part has read and found good. This part has only asked for them. */
+  readonly readBefore: number;
 }
 
-/** Blocks that are checked at a time, and their bytes if they are read. */
-const PAGE_BLOCKS = 4096;
-const PAGE_BYTES = 512 * MIB;
 /** Pages that are checked at a time, in a large ring. */
 const LANES_MAX = 256;
 
@@ -95,6 +97,7 @@ export class Fsck {
     unreferenced: 0,
   };
   #damaged = 0;
+  #readBefore = 0;
   #ownersMax = 0;
 
   constructor(components: FsckComponents, options: FsckOptions) {
@@ -123,6 +126,7 @@ export class Fsck {
     const damagedInSnapshots = await this.#book.findRanges(rows, sorted);
     return {
       damagedInSnapshots,
+      readBefore: this.#readBefore,
       namespace,
       findingCount,
       findings,
@@ -145,28 +149,46 @@ export class Fsck {
       const blocks = referenced(sorted, bound(lane), bound(lane + 1));
       for await (const page of pages(blocks, this.#options.verify)) {
         if (checks.hasFailed) return;
-        await this.#checkPage(page);
-        onProgress({ phase: 'blocks', done: this.#sums.blocks, total, bytes: this.#sums.bytes });
+        await this.#checkPage(lane, page);
+        const { blocks: done, bytes } = this.#sums;
+        onProgress({ phase: 'blocks', done, total, bytes, readBefore: this.#readBefore });
       }
     };
     for (let lane = 0; lane < lanes; lane++) checks.add(() => check(lane));
     await checks.finish();
   }
 
-  async #checkPage(page: readonly ReferencedBlock[]): Promise<void> {
-    const { census } = this.#components;
-    const question: Question = this.#options.verify ? 'verify' : 'presence';
-    for (const finding of await census.take(page, question)) {
+  async #checkPage(lane: number, page: readonly ReferencedBlock[]): Promise<void> {
+    const { census, position } = this.#components;
+    const { verify, replicas } = this.#options;
+    // The copies that an earlier part has read may be gone since, so they are still asked for.
+    const read = (await position?.readBefore(lane, page)) ?? new Set();
+    const findings = [
+      ...(await census.take([...read], 'presence')),
+      ...(await census.take(
+        page.filter((block) => !read.has(block)),
+        verify ? 'verify' : 'presence',
+      )),
+    ];
+    this.#readBefore += read.size;
+    const suspects: Uint8Array[] = [];
+    for (const finding of findings) {
       this.#sums.blocks++;
       this.#sums.bytes += finding.length;
       this.#count(finding);
-      if (this.#verdict(finding) === undefined) {
+      const isGood = this.#verdict(finding) === undefined;
+      // An owner that is absent from the ring has a copy that was not read.
+      const isPartial =
+        finding.form === undefined && finding.copies.length < Math.min(replicas, census.nodeCount);
+      if (!isGood || isPartial) suspects.push(finding.id);
+      if (isGood) {
         this.#sums.good++;
         continue;
       }
       this.#damaged++;
       await this.#book.put({ ...finding, verdict: 'degraded' });
     }
+    position?.note(lane, page.at(-1)!.id, suspects);
   }
 
   /**
@@ -251,50 +273,4 @@ function isReadable({ copies, form }: BlockFinding): boolean {
   return (
     form === 'whole' || form === 'thin' || form === 'crowded' || copies.some((copy) => copy.state === 'good')
   );
-}
-
-/**
- * The blocks of files and snapshots whose ids begin with a byte in [from, below), in order.
- * `sorted` has the output of checkNamespace().
- */
-async function* referenced(
-  sorted: Scratch,
-  from: number,
-  below: number,
-): AsyncIterableIterator<ReferencedBlock> {
-  const rangeOf = (tag: number): KeyRange => ({
-    gte: Uint8Array.of(tag, from),
-    lt: below === 256 ? tagRange(tag).lt : Uint8Array.of(tag, below),
-  });
-  const uses = fold(
-    taggedRows(sorted, rangeOf(TAG.blockUse)),
-    BLOCK_ID_BYTES,
-    () => ({ length: 0 }),
-    (sum, { value }) => {
-      sum.length = Math.max(sum.length, readU32(value, 8));
-    },
-  );
-  for await (const { key, used, held } of join({
-    used: uses,
-    held: holdsByBlock(sorted, rangeOf(TAG.hold)),
-  })) {
-    yield { id: key.slice(), length: used?.length ?? held?.length ?? 0 };
-  }
-}
-
-async function* pages<T extends ReferencedBlock>(
-  blocks: AsyncIterable<T>,
-  read: boolean,
-): AsyncIterableIterator<T[]> {
-  let page: T[] = [];
-  let bytes = 0;
-  for await (const block of blocks) {
-    page.push(block);
-    bytes += block.length;
-    if (page.length < PAGE_BLOCKS && (!read || bytes < PAGE_BYTES)) continue;
-    yield page;
-    page = [];
-    bytes = 0;
-  }
-  if (page.length > 0) yield page;
 }

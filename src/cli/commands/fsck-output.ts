@@ -1,10 +1,13 @@
 import type { DamagedFile, DamagedRange } from '../../admin/fsck/damage.ts';
 import type { FsckProgress, FsckResult } from '../../admin/fsck/fsck.ts';
 import { isWrong, type ReplicaResult } from '../../admin/fsck/replicas.ts';
+import { progressText } from '../../admin/health/job-lines.ts';
 import { writeOut } from '../../daemon/maintenance/dump-file.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { JobProgress } from '../../ports/long-job.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import type { ProgressBar } from '../../text/progress-bar.ts';
-import { jsonText, shown } from '../../text/terminal-text.ts';
+import { jsonText, shown, warn } from '../../text/terminal-text.ts';
 
 export interface FsckReport {
   readonly clusterId: string;
@@ -19,14 +22,36 @@ export interface FsckReport {
   readonly names: ReadonlyMap<string, string>;
   readonly result: FsckResult;
   readonly metadataReplicas?: readonly ReplicaResult[];
+  /** The time at which the first part began, if this check has resumed it. */
+  readonly resumedFrom?: string | undefined;
 }
 
 /** Exit statuses of fsck(8). Status 2 is wrong usage, as for every command of ringfs. */
 export const FSCK_STATUS = { repaired: 1, damaged: 4, notChecked: 8 } as const;
 
-export function showProgress(bar: ProgressBar, { phase, done, total, bytes }: FsckProgress): void {
-  const size = bytes > 0 ? `, ${formatBytes(bytes)}` : '';
-  bar.show(done, total, total > 0 ? `${phase}: ${done} of ${numbered(total, 'block')}${size}` : phase);
+/** Without a terminal, progress goes to a log. A short check writes nothing. */
+const LINE_INTERVAL_MS = 60_000;
+
+/** Shows the progress of a check on standard error, and the estimated end of its phase. */
+export function progressShower(
+  bar: ProgressBar,
+  clock: Pick<Clock, 'nowMs'>,
+): (progress: FsckProgress) => void {
+  let run: { readonly phase: string; readonly job: JobProgress } | undefined;
+  let lineMs = clock.nowMs();
+  return ({ phase, done, total, bytes, readBefore = 0 }) => {
+    // The blocks of an earlier part take almost no time, so the estimate leaves them out.
+    const [doneBytes, totalBytes] = [done - readBefore, total - readBefore];
+    if (run?.phase !== phase) run = { phase, job: new JobProgress(clock, totalBytes, doneBytes) };
+    const status = Object.assign(run.job, { doneBytes, totalBytes }).status(phase, false);
+    const size = bytes > 0 ? `, ${formatBytes(bytes)}` : '';
+    const end = progressText({ ...status, doneBytes: done, totalBytes: total });
+    const text = total > 0 ? `${phase}: ${done} of ${numbered(total, 'block')}${size}, ${end}` : phase;
+    bar.show(0, 0, text);
+    if (process.stderr.isTTY || clock.nowMs() - lineMs < LINE_INTERVAL_MS) return;
+    lineMs = clock.nowMs();
+    warn(text);
+  };
 }
 
 /** Files are written one by one, since there may be any number of them. The totals follow. */
@@ -59,6 +84,7 @@ export async function reportJson(report: FsckReport, files: AsyncIterable<Damage
     replicas,
     ringTooSmall: tooSmall(report),
     status: outcomeOf(report)?.status ?? 0,
+    ...(report.resumedFrom && { resumed: { from: report.resumedFrom, blocks: result.readBefore } }),
     blocks: result.sums,
     damagedInSnapshots: result.damagedInSnapshots,
     nodes,
@@ -102,6 +128,11 @@ export async function reportText(report: FsckReport, files: AsyncIterable<Damage
     const silent = unreachable > 0 ? `, no answer for ${unreachable}` : '';
     await writeOut(
       `node ${names.get(address) ?? address}: ${good} good copies, ${missing} missing, ${corrupt} corrupt${silent}\n`,
+    );
+  }
+  if (report.resumedFrom !== undefined) {
+    await writeOut(
+      `resumed the check of ${report.resumedFrom}, which had read ${result.readBefore} of these blocks\n`,
     );
   }
   const { blocks, bytes: size, good, repaired, degraded, unavailable, lost } = result.sums;

@@ -4,6 +4,7 @@ import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { Fsck } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
 import { openCensus } from '../../admin/open-census.ts';
+import { instantOfMs, utcText } from '../../base/instant.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
 import { copyDump } from '../../daemon/maintenance/dump-file.ts';
 import { withKv, withScratch } from '../../daemon/maintenance/scratch.ts';
@@ -16,8 +17,10 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
+import { warn } from '../../text/terminal-text.ts';
 import type { FsckFlags } from '../definitions/administration.ts';
-import { FSCK_STATUS, outcomeOf, reportJson, reportText, showProgress } from './fsck-output.ts';
+import { FSCK_STATUS, outcomeOf, progressShower, reportJson, reportText } from './fsck-output.ts';
+import { openPosition } from './fsck-position.ts';
 
 /** Checks files and blocks of a running cluster. Throws CliError, also if it finds damage. */
 export async function runFsck(flags: FsckFlags): Promise<void> {
@@ -55,7 +58,8 @@ async function check(
   const timers = new SystemTimers();
   const calls = { check: askReplica, nowMs: () => timers.nowMs(), sleep: (ms: number) => timers.sleep(ms) };
   const first = await membersOf(flags);
-  showProgress(bar, { phase: 'replicas', done: 0, total: 0, bytes: 0 });
+  const onProgress = progressShower(bar, timers);
+  onProgress({ phase: 'replicas', done: 0, total: 0, bytes: 0 });
   const metadataReplicas = await compareReplicas(calls, first.leader, first.members);
   // A leader that has found its rows damaged leads no more.
   const { leader, members } = metadataReplicas.some(isWrong) ? await membersOf(flags) : first;
@@ -70,20 +74,33 @@ async function check(
     using open = await openCensus({ name: 'ringfs fsck', clusterId }, () => observer.topology());
     const { census, replicas, names } = open;
     const options = { replicas, verify: flags.fast !== true, repair: flags.repair === true };
+    const subject = JSON.stringify([clusterId, options, [...names].sort()]);
+    const settings = { subject, index, restart: flags.restart === true };
+    // A fast check reads no block, so a position would save it nothing.
+    const position = options.verify
+      ? await openPosition({ rows: stores.rows, clock: timers }, settings)
+      : undefined;
+    const resumedFrom = position?.earlier && utcText(instantOfMs(position.earlier.begunMs));
+    if (resumedFrom !== undefined) {
+      bar.end();
+      warn(`resuming the check of ${resumedFrom}; to read all blocks again, add --restart`);
+    }
     const fsck = new Fsck(
       {
         ...stores,
         census,
         stillKnown: (ids) => observer.knownBlocks(ids),
-        onProgress: (progress) => showProgress(bar, progress),
+        position,
+        onProgress,
       },
       options,
     );
     const result = await fsck.run();
     const isSingle = members.length === 1 && [...names.values()].join() === leader.id;
-    const report = { clusterId, index, ...options, names, result, isSingle, metadataReplicas };
+    const report = { clusterId, index, ...options, names, result, isSingle, metadataReplicas, resumedFrom };
     bar.end();
     await (flags.json === true ? reportJson : reportText)(report, result.book.files(stores.sorted));
+    position?.remove();
     return outcomeOf(report);
   } finally {
     observer.close();

@@ -67,6 +67,7 @@ export function addStatus(root: Command) {
     .description('check all files and every copy of their blocks in a running cluster')
     .option('--repair', 'replace bad and missing copies by good ones of other nodes')
     .option('--fast', 'only ask which copies exist, without reading them')
+    .option('--restart', 'do not go on where an interrupted check has stopped')
     .addOption(scratch())
     .addHelpText('after', FSCK_HELP);
   fsck.action(lazily(() => import('../commands/fsck.ts'), 'runFsck'));
