@@ -12,6 +12,7 @@ import type { BlockStore } from '../../ports/block-store.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { StoredPosition } from '../../ports/long-job.ts';
 
 export interface ReconcileComponents {
   readonly store: BlockStore;
@@ -31,8 +32,6 @@ export interface ReconcileOptions {
   readonly intervalMs: number;
 }
 
-const JOB = 'reconcile';
-
 /**
  * Finds copies that no file will ever refer to: uploads that were never committed, and copies on a
  * node that was away while their block was deleted. For that, it reports the copies of this node to
@@ -43,17 +42,23 @@ const JOB = 'reconcile';
  */
 export class Reconcile extends Chore {
   readonly #components: ReconcileComponents;
+  /** The last block that a run has reported. */
+  readonly #position: StoredPosition<BlockId>;
   /** The present or the next run does not end early. */
   #isWhole = false;
 
   constructor(components: ReconcileComponents, { intervalMs }: ReconcileOptions) {
-    const { logger } = components;
+    const { store, timers, logger } = components;
     super(components, {
       intervalMs,
       failure: (err) => logger.debug({ err }, 'the walk over unreferenced copies was interrupted'),
       run: () => this.#walk(),
     });
     this.#components = components;
+    this.#position = new StoredPosition({ positions: store, timers, logger }, 'reconcile', {
+      encode: (id: BlockId) => ({ finish: (): Uint8Array => fromHex(id) }),
+      decode: (bytes: Uint8Array): BlockId => toHex(bytes) as BlockId,
+    });
   }
 
   /** Covers all copies, from now on. */
@@ -64,8 +69,7 @@ export class Reconcile extends Chore {
 
   async #walk(): Promise<void> {
     const { store, report, nodes, timers, logger } = this.#components;
-    const position = await store.position(JOB);
-    const start = position && (toHex(position) as BlockId);
+    const start = await this.#position.load();
     let [reported, unreferenced] = [0, 0];
     for (const range of start === undefined ? [{}] : [{ after: start }, { until: start }]) {
       for await (const page of pagesOf(store, RECONCILE_PAGE_BLOCKS, range)) {
@@ -74,7 +78,7 @@ export class Reconcile extends Chore {
         );
         reported += page.length;
         if (reported >= RECONCILE_RUN_BLOCKS && unreferenced === 0 && !this.#isWhole) {
-          return await store.setPosition(JOB, fromHex(page.at(-1)!.id));
+          return await this.#position.save(page.at(-1)!.id);
         }
         const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
         await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.signal);
