@@ -9,6 +9,10 @@ import { CELLS, cellOf, cellsOf, endOfCell, pagesOf } from './id-ranges.ts';
 /** A sum has the number of blocks, their bytes, and four words of the XOR of their identifiers. */
 const SUM_NUMBERS = 6;
 const XOR_FROM = 2;
+/** A saved run has the cell behind it, and the sum of each of its cells. */
+const RUN_NUMBERS = 1 + SUM_NUMBERS;
+/** In a saved run, the number of blocks of cells without a valid sum. */
+const UNKNOWN = -1;
 const PAGE_BLOCKS = 1_024;
 /** The sums of parts of cells that are kept. A node has two for each of its ranges of the ring. */
 const EDGES_MAX = 4_096;
@@ -53,6 +57,12 @@ interface Cells {
   readonly summed: Uint32Array;
 }
 
+const newCells = (): Cells => ({
+  sums: newSum(CELLS),
+  versions: new Uint32Array(CELLS).fill(1),
+  summed: new Uint32Array(CELLS),
+});
+
 /**
  * The digests of an index, from the remembered sums of its cells. A change only makes the sum of
  * its cell invalid, and the next digest lists that cell again. So no sum can drift from the index.
@@ -73,14 +83,41 @@ export class RangeDigests {
     if (this.#cells !== undefined) this.#cells.versions[cellOf(id)]!++;
   }
 
+  /** Makes all sums invalid. */
+  forget(): void {
+    if (this.#cells === undefined) return;
+    for (let cell = 0; cell < CELLS; cell++) this.#cells.versions[cell]!++;
+  }
+
+  /** The sums of all cells, for `restore`. Adjacent cells that are empty or invalid share a run. */
+  save(): number[] {
+    const runs: number[] = [];
+    if (this.#cells === undefined) return runs;
+    const { sums, versions, summed } = this.#cells;
+    for (let cell = 0; cell < CELLS; cell++) {
+      const at = cell * SUM_NUMBERS;
+      const blocks = summed[cell] === versions[cell] ? sums[at]! : UNKNOWN;
+      if (blocks <= 0 && blocks === runs.at(-SUM_NUMBERS)) runs[runs.length - RUN_NUMBERS] = cell + 1;
+      else runs.push(cell + 1, blocks, ...sums.subarray(at + 1, at + SUM_NUMBERS));
+    }
+    return runs;
+  }
+
+  /** Must precede the first digest. The index must be as it was when `save` gave the runs. */
+  restore(runs: readonly number[]): void {
+    if (runs.length === 0) return;
+    this.#cells = newCells();
+    for (let at = 0, first = 0; at < runs.length; first = runs[at]!, at += RUN_NUMBERS) {
+      if (runs[at + 1] === UNKNOWN) continue;
+      this.#cells.sums.set(runs.slice(at + 1, at + RUN_NUMBERS), first * SUM_NUMBERS);
+      this.#cells.summed.fill(1, first, runs[at]);
+    }
+  }
+
   /** See `BlockStore.digest`. */
   of(range: IdRange, onProgress?: () => void): Promise<RangeDigest> {
     return this.#turns.run(async () => {
-      this.#cells ??= {
-        sums: newSum(CELLS),
-        versions: new Uint32Array(CELLS).fill(1),
-        summed: new Uint32Array(CELLS),
-      };
+      this.#cells ??= newCells();
       const cells = this.#cells;
       const total = newSum();
       const { first, last } = cellsOf(range);

@@ -28,16 +28,29 @@ export interface Checkpoint {
 const ENTRY_PREFIX = Uint8Array.of(0x62); // "b"
 const ENTRY_END = Uint8Array.of(0x63);
 const CHECKPOINT_KEY = new TextEncoder().encode('checkpoint');
+const SUMMARY_KEY = new TextEncoder().encode('summary');
 const JOB_PREFIX = Uint8Array.of(0x6a); // "j"
 const JOB_END = Uint8Array.of(0x6b);
 const ENTRY_BYTES = 28;
 const CHECKPOINT_BYTES = STORE_ID_BYTES + 32;
+/** In a checkpoint. RingFS 0.4.0 writes 0 there at its start, and does not know the summary. */
+const SUMMARY_FLAG_AT = STORE_ID_BYTES + 4;
 
-/** The place of each block. It can always be built again from the segments. */
+/**
+ * The place of each block. It can always be built again from the segments.
+ *
+ * The summary has the digests and the usage of the segments, so that a start need not read all
+ * entries. An orderly stop writes it. The first batch that changes an entry deletes it, so a crash
+ * cannot leave a stale one.
+ */
 export class BlockIndex {
   readonly digests: RangeDigests = new RangeDigests(this);
   readonly #kv: KvStore;
   readonly #onDamaged: (reason: string) => Promise<void>;
+  /** The disk has a summary of the present entries. */
+  #hasSummary = false;
+  /** A failed batch may be on the disk or not, so the usage in memory may be wrong. */
+  #hasFailed = false;
 
   constructor(components: {
     readonly kv: KvStore;
@@ -77,11 +90,15 @@ export class BlockIndex {
   ): Promise<void> {
     const batch = changes.map(({ id, entry }): KvWrite => {
       if (entry === undefined) return { type: 'del', key: entryKey(id) };
-      const key = entryKey(id);
-      return { type: 'put', key, value: sealRow(key, encodeEntry(entry)) };
+      return putOf(entryKey(id), encodeEntry(entry));
     });
+    if (this.#hasSummary) batch.push({ type: 'del', key: SUMMARY_KEY });
     try {
       await this.#kv.write(batch, { sync: false });
+      this.#hasSummary = false;
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error;
     } finally {
       for (const { id } of changes) this.digests.changed(id);
     }
@@ -108,9 +125,23 @@ export class BlockIndex {
     }
   }
 
+  /** Must precede the first change and the first checkpoint, which then keep the summary right. */
+  async findSummary(): Promise<void> {
+    this.#hasSummary = (await this.#row(CHECKPOINT_KEY))?.[SUMMARY_FLAG_AT] === 1;
+  }
+
+  /** Restores the digests and returns the usage. Undefined if there is no valid summary. */
+  async restoreSummary(): Promise<readonly number[] | undefined> {
+    const value = this.#hasSummary ? await this.#row(SUMMARY_KEY) : undefined;
+    if (value === undefined) return undefined;
+    const numbers = decodeNumbers(value);
+    const usageEnd = 1 + numbers[0]!;
+    this.digests.restore(numbers.slice(usageEnd));
+    return numbers.slice(1, usageEnd);
+  }
+
   async checkpoint(): Promise<Checkpoint | undefined> {
-    const found = await this.#kv.get(CHECKPOINT_KEY);
-    const value = found === undefined ? undefined : unsealRow(CHECKPOINT_KEY, found);
+    const value = await this.#row(CHECKPOINT_KEY);
     if (value?.length !== CHECKPOINT_BYTES) return undefined;
     const view = new DataView(value.buffer, value.byteOffset + STORE_ID_BYTES);
     return {
@@ -123,8 +154,15 @@ export class BlockIndex {
     };
   }
 
-  /** Synced, together with all earlier changes. */
-  async setCheckpoint(checkpoint: Checkpoint): Promise<void> {
+  /**
+   * Synced, together with all earlier changes. With `usage`, it writes the summary too. No change
+   * may then be under way, or follow.
+   */
+  async setCheckpoint(checkpoint: Checkpoint, usage?: readonly number[]): Promise<void> {
+    const batch: KvWrite[] = [];
+    if (usage !== undefined && !this.#hasFailed) {
+      batch.push(putOf(SUMMARY_KEY, encodeNumbers([usage.length].concat(usage, this.digests.save()))));
+    }
     const value = new Uint8Array(CHECKPOINT_BYTES);
     value.set(checkpoint.storeId);
     const view = new DataView(value.buffer, STORE_ID_BYTES);
@@ -132,28 +170,48 @@ export class BlockIndex {
     view.setBigUint64(8, BigInt(checkpoint.position.offset), true);
     view.setBigUint64(16, BigInt(checkpoint.counters.blocks), true);
     view.setBigUint64(24, BigInt(checkpoint.counters.storedBytes), true);
-    const row = sealRow(CHECKPOINT_KEY, value);
-    await this.#kv.write([{ type: 'put', key: CHECKPOINT_KEY, value: row }], { sync: true });
+    value[SUMMARY_FLAG_AT] = Number(this.#hasSummary || batch.length > 0);
+    await this.#kv.write([...batch, putOf(CHECKPOINT_KEY, value)], { sync: true });
   }
 
   /** The stored position of a job. A damaged row counts as none. */
-  async position(job: string): Promise<Uint8Array | undefined> {
-    const row = await this.#kv.get(jobKey(job));
-    return row && unsealRow(jobKey(job), row);
+  position(job: string): Promise<Uint8Array | undefined> {
+    return this.#row(jobKey(job));
+  }
+
+  /** Undefined if the row is missing or damaged. */
+  async #row(key: Uint8Array): Promise<Uint8Array | undefined> {
+    const row = await this.#kv.get(key);
+    return row && unsealRow(key, row);
   }
 
   /** Not synced. After a crash of the machine, the job repeats a little. */
   async setPosition(job: string, position: Uint8Array): Promise<void> {
-    const key = jobKey(job);
-    await this.#kv.write([{ type: 'put', key, value: sealRow(key, position) }], { sync: false });
+    await this.#kv.write([putOf(jobKey(job), position)], { sync: false });
   }
 
   /** Deletes everything, first the checkpoint: it must never stand in an incomplete index. */
   async clear(): Promise<void> {
     await this.#kv.write([{ type: 'del', key: CHECKPOINT_KEY }], { sync: true });
+    this.#hasSummary = false;
     await this.#kv.clear({ gte: ENTRY_PREFIX, lt: ENTRY_END });
     await this.#kv.clear({ gte: JOB_PREFIX, lt: JOB_END });
   }
+}
+
+function putOf(key: Uint8Array, content: Uint8Array): KvWrite {
+  return { type: 'put', key, value: sealRow(key, content) };
+}
+
+function encodeNumbers(numbers: readonly number[]): Uint8Array {
+  const view = new DataView(new ArrayBuffer(8 * numbers.length));
+  for (let at = 0; at < numbers.length; at++) view.setFloat64(8 * at, numbers[at]!, true);
+  return new Uint8Array(view.buffer);
+}
+
+function decodeNumbers(bytes: Uint8Array): number[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return Array.from({ length: bytes.length / 8 }, (_, at) => view.getFloat64(8 * at, true));
 }
 
 function jobKey(job: string): Uint8Array {

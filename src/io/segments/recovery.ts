@@ -68,6 +68,7 @@ export async function recoverStore(
   const { files, index, logger } = components;
   const badSectors = new BadSectors();
   const numbers = await files.list();
+  await index.findSummary();
   const saved = await index.checkpoint();
   const headers = await neededHeaders(numbers, saved, (some) =>
     readHeaders(components, some, { owner, badSectors }),

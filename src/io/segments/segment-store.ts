@@ -220,6 +220,11 @@ class SegmentStore implements BlockStore {
   async start(): Promise<void> {
     const { logger } = this.#components;
     const { signal } = this.#closing;
+    const saved = await this.#index.restoreSummary();
+    if (saved !== undefined) {
+      this.#usage.restore(saved);
+      return this.#compaction.kick();
+    }
     const { done } = await this.#usage.load(this.#index, () => this.#pause());
     this.#counting = done.then(
       () => this.#compaction.kick(),
@@ -339,6 +344,8 @@ class SegmentStore implements BlockStore {
     return this.#gate.reading(async () => {
       await this.#counting;
       if (!this.#usage.complete) throw new BlockStoreError('io', 'the index could not be counted');
+      // Digests outlive a restart. So each pass of the scrubber renews them, in case one is wrong.
+      if (cursor === undefined) this.#index.digests.forget();
       return await this.#diskOrder.page(cursor, limit);
     });
   }
@@ -429,7 +436,7 @@ class SegmentStore implements BlockStore {
     await this.#gate.changesDone();
     await this.#checkpointing;
     await this.#gate.readsDone();
-    await this.#checkpoint();
+    await this.#checkpoint(this.#usage.save());
     try {
       await this.#writer.close();
     } finally {
@@ -466,12 +473,12 @@ class SegmentStore implements BlockStore {
    * Saves the position up to which the index is complete. The next start reads no record of a
    * segment before the returned one. Resolves with 0 if the position is unknown.
    */
-  async #checkpoint(): Promise<number> {
+  async #checkpoint(usage?: readonly number[]): Promise<number> {
     const { position, ...counters } = this.#writer.prefix;
     if (position === undefined) return 0;
     const bytes = this.#uncheckpointedBytes;
     try {
-      await this.#index.setCheckpoint({ storeId: this.#storeId, position, counters });
+      await this.#index.setCheckpoint({ storeId: this.#storeId, position, counters }, usage);
       this.#uncheckpointedBytes = Math.max(0, this.#uncheckpointedBytes - bytes);
       return position.segment;
     } catch (error) {

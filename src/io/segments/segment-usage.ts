@@ -55,6 +55,29 @@ export class SegmentUsage {
     return { done: rest().finally(() => entries.return()) };
   }
 
+  /** All counts, for `restore`. Undefined until they are complete. */
+  save(): number[] | undefined {
+    if (!this.complete) return undefined;
+    const numbers = [this.storedBytes];
+    for (const { segment, end } of this.referenced()) {
+      numbers.push(segment, this.live(segment), end, this.blocksIn(segment));
+    }
+    return numbers;
+  }
+
+  /** Takes the place of `load`. The index must be as it was when `save` gave the numbers. */
+  restore(numbers: readonly number[]): void {
+    this.storedBytes = numbers[0]!;
+    for (let at = 1; at < numbers.length; at += 4) {
+      const [segment, live, end, blocks] = numbers.slice(at, at + 4) as [number, number, number, number];
+      this.#add(segment, live);
+      this.#ends.set(segment, end);
+      this.#blocks.set(segment, blocks);
+      this.blocks += blocks;
+    }
+    this.complete = true;
+  }
+
   removed(segment: number): void {
     this.#live.delete(segment);
     this.#ends.delete(segment);

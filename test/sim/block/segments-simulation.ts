@@ -3,6 +3,7 @@ import type { BlockId } from '../../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { openSegmentStore } from '../../../src/io/segments/segment-store.ts';
 import type { BlockStore } from '../../../src/ports/block-store.ts';
+import { assertSummaryIsRight } from '../../support/blocks/index-summary.ts';
 import { compressibleBlock, contentIn, type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { CrashDisk } from '../../support/disk/crash-disk.ts';
@@ -197,7 +198,7 @@ export class SegmentsSimulation {
       blocks += data === undefined ? 0 : 1;
       bytes += data?.length ?? 0;
     }
-    await store.reclaim();
+    await assertSummaryIsRight(store);
     const stats = await store.stats();
     assert.deepEqual([stats.blocks, stats.storedBytes], [blocks, bytes], `the counters, ${indexLost}`);
     await store.close();

@@ -5,7 +5,7 @@ import type { BlockId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { endOfCell, isInIdRange, partsOf } from '../../../src/content/id-ranges.ts';
 import { digestOf, RangeDigests } from '../../../src/content/range-digests.ts';
-import type { IdRange } from '../../../src/ports/block-store.ts';
+import type { BlockStore, IdRange } from '../../../src/ports/block-store.ts';
 
 /** An index whose identifiers crowd a few cells, also the first and the last one. */
 function scene(seed: number) {
@@ -21,14 +21,15 @@ function scene(seed: number) {
     [...ids]
       .filter((id) => isInIdRange(range, id))
       .map((id) => ({ id, length: id.charCodeAt(9), uploadedAt: 0 }));
-  const digests = new RangeDigests({
+  const index: Pick<BlockStore, 'list'> = {
     async list(after, until, limit) {
       const page = entriesIn({ after, until }).sort((a, b) => (a.id < b.id ? -1 : 1));
       seen.listed += page.length;
       seen.duringList();
       return page.slice(0, limit);
     },
-  });
+  };
+  const digests = new RangeDigests(index);
   const change = () => {
     const id = random.below(3) === 0 ? ([...ids][random.below(ids.size || 1)] ?? someId()) : someId();
     if (!ids.delete(id)) ids.add(id);
@@ -41,7 +42,7 @@ function scene(seed: number) {
       until: random.below(5) === 0 ? undefined : until,
     };
   };
-  return { ids, seen, digests, change, someRange, entriesIn };
+  return { ids, seen, index, digests, change, someRange, entriesIn };
 }
 
 describe('the digests of ranges', () => {
@@ -74,6 +75,20 @@ describe('the digests of ranges', () => {
     assert.equal(await listedFor(ranges), 0);
     digests.changed(endOfCell(1)!);
     assert.equal(await listedFor([{}]), entriesIn({ after: endOfCell(0), until: endOfCell(1) }).length);
+  });
+
+  it('are right after a restore, which lists only the cells that were invalid', async () => {
+    const { ids, seen, index, digests, change, entriesIn } = scene(6);
+    while (ids.size < 100) change();
+    await digests.of({});
+    const id = `0001${'0'.repeat(60)}` as BlockId;
+    ids.add(id);
+    digests.changed(id);
+    const restored = new RangeDigests(index);
+    restored.restore(digests.save());
+    seen.listed = 0;
+    assert.deepEqual(await restored.of({}), digestOf(entriesIn({})));
+    assert.equal(seen.listed, entriesIn({ after: endOfCell(0), until: endOfCell(1) }).length);
   });
 
   it('have parts that hold each identifier of the range once', () => {

@@ -42,6 +42,7 @@ describe('a store whose index turns out to be damaged', () => {
     disk.start();
     const reopened = deferred();
     const store = await GuardedStore.open({ ...parts, disk, open, onReopened: reopened.resolve });
+    await assert.rejects(store.get(blocks[1]!.id));
     await reopened.promise;
     assert.ok(existsSync(path.join(folder, 'index.damaged')));
     for (const { id, data } of blocks) assert.ok(Buffer.from(data).equals((await store.get(id))!.bytes));
