@@ -22,7 +22,7 @@ interface Components {
 interface Options {
   readonly nodeId: string;
   readonly replicas: number;
-  /** Owners of each block in a whole ring. A range with fewer never counts as agreed. */
+  /** Owners of each block in a whole ring. */
   readonly ownersExpected: () => number;
 }
 
@@ -30,6 +30,8 @@ interface Options {
 export interface Compared {
   /** Copies that all owners have, as equal digests show. */
   readonly agreed: Amount;
+  /** The part of `agreed` with fewer owners than a whole ring has. */
+  readonly lackingOwners: Amount;
   /** Copies that an owner may lack. There may be none. */
   readonly page: readonly BlockEntry[];
 }
@@ -39,19 +41,20 @@ export interface Compared {
  * the digest of another owner differs. Throws the errors of the ring and of the store.
  */
 export async function* differences(c: Components, options: Options): AsyncGenerator<Compared, void> {
-  let agreed = NONE;
+  let [agreed, lackingOwners] = [NONE, NONE];
   let page: BlockEntry[] = [];
   for await (const ranges of batchesOf(new OwnersInOrder(c.ring, options.replicas).heldRanges(c.store))) {
     for await (const found of compare(c, options, ranges)) {
       if (page.length + found.page.length > REPAIR_PAGE_BLOCKS) {
-        yield { agreed, page };
-        [agreed, page] = [NONE, []];
+        yield { agreed, lackingOwners, page };
+        [agreed, lackingOwners, page] = [NONE, NONE, []];
       }
       agreed = plus(agreed, found.agreed);
+      lackingOwners = plus(lackingOwners, found.lackingOwners);
       page.push(...found.page);
     }
   }
-  if (agreed.blocks + page.length > 0) yield { agreed, page };
+  if (agreed.blocks + page.length > 0) yield { agreed, lackingOwners, page };
 }
 
 async function* batchesOf(ranges: AsyncIterable<OwnedRange>): AsyncGenerator<OwnedRange[], void> {
@@ -72,14 +75,15 @@ async function* compare(
     const hasOwners = range.owners.length >= options.ownersExpected();
     const parts = partsOf(range, PARTS).map((part) => ({ ...part, owners: range.owners }));
     // If an owner lacks most of the copies, all parts would differ too.
-    const isClose =
-      hasOwners && others.every((other) => other !== undefined && 2 * other.blocks > own.blocks);
-    if (hasOwners && others.every((other) => other !== undefined && isSameDigest(own, other))) {
-      yield { agreed: own, page: [] };
+    const isClose = others.every((other) => other !== undefined && 2 * other.blocks > own.blocks);
+    if (others.every((other) => other !== undefined && isSameDigest(own, other))) {
+      yield { agreed: own, lackingOwners: hasOwners ? NONE : own, page: [] };
     } else if (isClose && own.blocks > REPAIR_PAGE_BLOCKS && parts.length > 1) {
       yield* compare(c, options, parts);
     } else {
-      for await (const page of pagesOf(c.store, REPAIR_PAGE_BLOCKS, range)) yield { agreed: NONE, page };
+      for await (const page of pagesOf(c.store, REPAIR_PAGE_BLOCKS, range)) {
+        yield { agreed: NONE, lackingOwners: NONE, page };
+      }
     }
   }
 }

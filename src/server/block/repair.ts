@@ -311,16 +311,18 @@ export class Repair extends Chore {
     let copyingMs = 0;
     const components = { store: local.store, ring, peers: this.#copies };
     const options = { ...this.#options, ownersExpected: (): number => this.#ownersExpected };
-    for await (const { agreed, page } of differences(components, options)) {
+    for await (const { agreed, lackingOwners, page } of differences(components, options)) {
       blocks += agreed.blocks + page.length;
       listed += page.length;
+      this.#walkLacksOwners ||= lackingOwners.blocks > 0;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
       const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
       const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
       if (this.#copies.sent.blocks > sentBefore) copyingMs += timers.nowMs() - pageStartMs;
       deferredBlocks += deferred;
       failedBlocks += failed;
-      this.#progress.page(plus(agreed, { blocks: page.length, bytes: totalLength(page) }), left);
+      const checked = plus(agreed, { blocks: page.length, bytes: totalLength(page) });
+      this.#progress.page(checked, plus(left, lackingOwners));
       const reached = page.length === 0 ? 0 : fractionOf(page.at(-1)!.id);
       job.doneBytes = Math.max(job.doneBytes, Math.floor(reached * job.totalBytes));
       await timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);

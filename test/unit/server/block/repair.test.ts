@@ -43,7 +43,7 @@ function setUp(bytesPerSecond: number) {
     { nodeId: 'a', replicas: 2, delayMs: 0 },
   );
   repair.start();
-  return { timers, store, other, repair };
+  return { timers, store, other, owners, repair };
 }
 
 describe('repair', () => {
@@ -55,6 +55,21 @@ describe('repair', () => {
     assert.ok(timers.nowMs() > 2 * 3_600_000);
     other.blocks.delete(blocks[0]!.id);
     await timers.until(() => other.blocks.size === blocks.length, 10 * REPAIR_INTERVAL_MS, 'the next walk');
+    await repair.stop();
+  });
+
+  it('lists no blocks while the ring lacks an owner, and counts them as not handed over', async (t) => {
+    const { timers, store, owners, repair } = setUp(1_000_000);
+    for (const block of testBlocks(20, 100)) await store.put(block);
+    owners.pop();
+    const list = t.mock.method(store, 'list');
+    repair.setDrain(true, true, 2);
+    repair.copiesInDoubt();
+    await timers.advance(10_000);
+    assert.deepEqual(new Set(list.mock.calls.map((call) => call.arguments[2])), new Set([1]));
+    assert.equal(repair.progress().unsettled, true);
+    const { done, blocksLeft } = (await repair.drainProgress())!;
+    assert.deepEqual([done, blocksLeft], [false, 20]);
     await repair.stop();
   });
 
