@@ -124,9 +124,14 @@ export class Stage {
   /** Waits until `mount` has made new changes. */
   async worksOn(mount: string): Promise<void> {
     const before = this.workload.changesOn(mount);
-    await until(`${mount} makes changes`, WAIT_MS, async () => {
-      return this.workload.changesOn(mount) >= before + CHANGES_OF_WORK;
-    });
+    // The limit is for each change. With starved servers, all of them together take minutes.
+    for (let done = 1; done <= CHANGES_OF_WORK; done++) {
+      await until(
+        `${mount} makes changes`,
+        WAIT_MS,
+        async () => this.workload.changesOn(mount) >= before + done,
+      );
+    }
   }
 
   /**
