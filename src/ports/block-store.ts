@@ -162,7 +162,8 @@ export interface BlockStore extends JobPositions {
   getLeaves(id: BlockId, range: LeafRange): Promise<Leaves | undefined>;
   /** The place of a block in `files`. It changes when the store compacts itself. */
   place(id: BlockId): Promise<BlockPlace | undefined>;
-  has(ids: readonly BlockId[]): Promise<boolean[]>;
+  /** Asks only the index, unless `inFiles` is set. Then it also asks for the sizes of the files. */
+  has(ids: readonly BlockId[], inFiles?: boolean): Promise<boolean[]>;
   stat(ids: readonly BlockId[]): Promise<(BlockEntry | undefined)[]>;
   /**
    * Removes a block, durably when resolved. Idempotent. With `before`, only a block with a lower

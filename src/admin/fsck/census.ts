@@ -198,7 +198,7 @@ export class Census {
     const { pool, logger } = this.#components;
     const body =
       question === 'presence'
-        ? { $case: 'has' as const, value: { blockIds: ids } }
+        ? { $case: 'has' as const, value: { blockIds: ids, inFiles: true } }
         : { $case: 'verify' as const, value: { blockIds: ids, heal: question === 'heal' } };
     try {
       const reply = await pool.call(address, body, { silenceMs: CALL_TIMEOUT_MS });

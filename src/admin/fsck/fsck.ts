@@ -72,6 +72,8 @@ export interface FsckResult {
   readonly damagedInSnapshots: number;
   /** Blocks that an earlier part has read and found good. This part has only asked for them. */
   readonly readBefore: number;
+  /** Blocks that were good only at the second look. `nodes` has the copies of the first. */
+  readonly healed: number;
 }
 
 /** Pages that are checked at a time, in a large ring. */
@@ -98,6 +100,7 @@ export class Fsck {
   };
   #damaged = 0;
   #readBefore = 0;
+  #healed = 0;
   #ownersMax = 0;
 
   constructor(components: FsckComponents, options: FsckOptions) {
@@ -127,6 +130,7 @@ export class Fsck {
     return {
       damagedInSnapshots,
       readBefore: this.#readBefore,
+      healed: this.#healed,
       namespace,
       findingCount,
       findings,
@@ -205,6 +209,7 @@ export class Fsck {
     for (const [i, block] of blocks.entries()) {
       if (this.#verdict(before[i]!) === undefined) {
         // The ring has repaired the block meanwhile.
+        this.#healed++;
         this.#sums.good++;
         await this.#book.drop(block.id);
         continue;

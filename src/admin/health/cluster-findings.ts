@@ -104,9 +104,11 @@ export function memoryFinding(who: string, memory: ServerReport['memory']): read
 }
 
 /** Progress of a node that hands over its blocks. Nothing for other nodes. */
-export function drainFinding({ id, ring }: ServerReport): readonly Finding[] {
+export function drainFinding({ id, ring, raft }: ServerReport): readonly Finding[] {
   if (ring?.mode === 'drained') {
-    return [warning(`${id} has handed over its blocks`, `remove it with: ringfs node remove ${id}`)];
+    const hint = `remove it with: ringfs node remove ${id}`;
+    const whole = raft === null ? '' : `; with its metadata too: ringfs cluster remove ${id}`;
+    return [warning(`${id} has handed over its blocks`, hint + whole)];
   }
   if (ring?.mode !== 'draining') return [];
   const { drain } = ring;

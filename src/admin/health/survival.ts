@@ -33,7 +33,7 @@ export function survivalOf(report: ClusterReport): Survival {
     report.risks.some(({ state }) => state === 'failure') ||
     nodes.some(({ ring }) => ring!.badCopies > 0)
   ) {
-    return none('The cluster has a fault, and may not survive another; see: ringfs status');
+    return none('The cluster has a fault, and may not survive another');
   }
   const copies = copiesOf(report, nodes);
   if (copies > 1 && isCopying(report, nodes)) {

@@ -130,6 +130,11 @@ export async function reportText(report: FsckReport, files: AsyncIterable<Damage
       `node ${names.get(address) ?? address}: ${good} good copies, ${missing} missing, ${corrupt} corrupt${silent}\n`,
     );
   }
+  if (result.healed > 0) {
+    await writeOut(
+      `the nodes have replaced the bad or missing copies of ${numbered(result.healed, 'block')} during the check\n`,
+    );
+  }
   if (report.resumedFrom !== undefined) {
     await writeOut(
       `resumed the check of ${report.resumedFrom}, which had read ${result.readBefore} of these blocks\n`,

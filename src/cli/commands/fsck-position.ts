@@ -9,6 +9,7 @@ import { ifReadable } from '../../io/os/if-readable.ts';
 import { rewriteFile } from '../../io/os/state-file.ts';
 import { userStateFolder } from '../../io/os/state-folder.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { warn } from '../../text/terminal-text.ts';
 
 /** Each cluster has one file. A check goes on only in the same history of that cluster. */
 export async function openPosition(
@@ -19,19 +20,26 @@ export async function openPosition(
   // The check of the namespace reports a damaged row.
   if (row === undefined) return undefined;
   const { identity, epoch } = stampOf(row, options.index);
-  const file = positionFile(path.join(userStateFolder(), 'fsck', hash('sha256', identity)));
+  const file = positionFile(path.join(userStateFolder(), 'fsck', hash('sha256', identity)), (problem) =>
+    warn(`an interrupted check will begin anew, because its position cannot be kept: ${problem}`),
+  );
   return new FsckPosition({ rows, clock, file }, { ...options, subject: `${epoch} ${options.subject}` });
 }
 
-/** A check goes on without a file that it cannot use. */
-export function positionFile(file: string): PositionFile {
+/** A check goes on without a file that it cannot use. Only the first failed write is reported. */
+export function positionFile(file: string, onUnwritable?: (problem: string) => void): PositionFile {
+  let hasFailed = false;
   return {
     read: () => ifReadable(() => JSON.parse(readFileSync(file, 'utf8')) as unknown),
-    write: (content) =>
-      ifReadable(() => {
+    write(content) {
+      try {
         mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
         rewriteFile(file, JSON.stringify(content));
-      }),
+      } catch (error) {
+        if (!hasFailed) onUnwritable?.((error as Error).message);
+        hasFailed = true;
+      }
+    },
     remove: () => ifReadable(() => rmSync(file)),
   };
 }

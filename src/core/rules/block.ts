@@ -89,7 +89,7 @@ export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
     again: free,
   }),
   locate: message({ blockIds: listOf(blockId, LOCATE_BLOCKS_PER_CALL_MAX) }),
-  has: message({ blockIds, uploadedAt: optional(logIndex) }),
+  has: message({ blockIds, uploadedAt: optional(logIndex), inFiles: free }),
   findOwners: message({ key: blockId, count: upTo(BLOCK_NODES_MAX) }),
   ring: message({ exchanges: listOf(ringExchange, RING_EXCHANGES_PER_CALL_MAX) }),
   // The handler cuts `limit` to its own maximum.

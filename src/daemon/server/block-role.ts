@@ -215,7 +215,7 @@ export class BlockRole {
     const { readOnly, badCopies = 0 } = info;
     if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
     if (badCopies > 0) {
-      return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and no other node had a good one: run ringfs fsck`;
+      return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and not replaced yet: if that lasts, run ringfs fsck`;
     }
     return info.tiers?.problem || undefined;
   }

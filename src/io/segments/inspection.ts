@@ -1,10 +1,11 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { ifGone } from '../os/system-errors.ts';
 import type { BlockIndex, IndexEntry } from './block-index.ts';
 import { headerBytesOf, type SegmentFiles, withSegment } from './files.ts';
 import { decodeSegmentHeader } from './format.ts';
-import type { SegmentUsage } from './segment-usage.ts';
+import { leastEndOf, type SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
 import { isOfProcess } from './store-error.ts';
 
@@ -86,6 +87,27 @@ export class Inspection {
 
   suspect(segment: number): void {
     this.#suspects.add(segment);
+  }
+
+  /**
+   * The entries of these blocks, but none for a block whose file is gone or too short. The next
+   * inspection opens such a file. Throws disk errors.
+   */
+  async entriesInFiles(ids: readonly BlockId[]): Promise<(IndexEntry | undefined)[]> {
+    const { index, files } = this.#c;
+    const entries = await index.getMany(ids);
+    const sizes = new Map<number, number>();
+    for (const [at, entry] of entries.entries()) {
+      if (entry === undefined) continue;
+      const { segment } = entry;
+      if (!sizes.has(segment)) sizes.set(segment, await files.size(segment).catch(ifGone(0)));
+      if (leastEndOf(entry) <= sizes.get(segment)!) continue;
+      // Compaction may have moved the block meanwhile.
+      const [now] = await index.getMany([ids[at]!]);
+      entries[at] = now?.segment === segment ? undefined : now;
+      if (now?.segment === segment) this.suspect(segment);
+    }
+    return entries;
   }
 
   /** Empties damaged segments. The caller runs one inspection at a time. Throws disk errors. */

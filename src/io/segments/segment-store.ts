@@ -315,9 +315,9 @@ class SegmentStore implements BlockStore {
     });
   }
 
-  has(ids: readonly BlockId[]): Promise<boolean[]> {
+  has(ids: readonly BlockId[], inFiles = false): Promise<boolean[]> {
     return this.#gate.reading(async () => {
-      const entries = await this.#index.getMany(ids);
+      const entries = await (inFiles ? this.#inspection.entriesInFiles(ids) : this.#index.getMany(ids));
       return entries.map((entry, i) => entry !== undefined && !this.#uncertain.has(ids[i]!));
     });
   }

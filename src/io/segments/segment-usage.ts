@@ -1,6 +1,10 @@
 import type { BlockIndex, IndexEntry } from './block-index.ts';
 import { RECORD_HEADER_BYTES, RECORD_PUT, RECORD_TOUCH, recordSize, storedLength } from './format.ts';
 
+/** A shorter segment lacks a part of this block. */
+export const leastEndOf = (entry: IndexEntry): number =>
+  entry.offset + RECORD_HEADER_BYTES + storedLength(entry);
+
 /** Counts the live bytes of each segment: those that the index refers to. The others are dead. */
 export class SegmentUsage {
   readonly #live = new Map<number, number>();
@@ -89,8 +93,7 @@ export class SegmentUsage {
     this.#blocks.set(entry.segment, this.blocksIn(entry.segment) + sign);
     this.storedBytes += sign * entry.length;
     if (sign > 0) {
-      const end = entry.offset + RECORD_HEADER_BYTES + storedLength(entry);
-      this.#ends.set(entry.segment, Math.max(this.#ends.get(entry.segment) ?? 0, end));
+      this.#ends.set(entry.segment, Math.max(this.#ends.get(entry.segment) ?? 0, leastEndOf(entry)));
     }
     this.#add(entry.segment, sign * recordSize(RECORD_PUT, entry));
     if (entry.touchSegment !== 0) this.#add(entry.touchSegment, sign * recordSize(RECORD_TOUCH, entry));

@@ -148,8 +148,8 @@ export class GuardedStore implements BlockStore {
     return this.#read((store) => store.place(id));
   }
 
-  has(ids: readonly BlockId[]): Promise<boolean[]> {
-    return this.#read((store) => store.has(ids));
+  has(ids: readonly BlockId[], inFiles?: boolean): Promise<boolean[]> {
+    return this.#read((store) => store.has(ids, inFiles));
   }
 
   stat(ids: readonly BlockId[]): Promise<(BlockEntry | undefined)[]> {

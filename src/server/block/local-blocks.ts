@@ -84,11 +84,13 @@ export class LocalBlocks {
 
   /**
    * For each block, whether this node has a copy that is not known to be bad. With `uploadedAt`,
-   * these copies durably get at least this upload index.
+   * these copies durably get at least this upload index. See `BlockStore.has` for `inFiles`.
    */
-  has(ids: readonly BlockId[], uploadedAt = 0): Promise<boolean[]> {
+  has(ids: readonly BlockId[], uploadedAt = 0, inFiles = false): Promise<boolean[]> {
     return this.drops.use(ids, async () => {
-      const present = await (uploadedAt === 0 ? this.store.has(ids) : this.store.touch(ids, uploadedAt));
+      const present = await (uploadedAt === 0
+        ? this.store.has(ids, inFiles)
+        : this.store.touch(ids, uploadedAt));
       return present.map((there, i) => there && !this.#bad.has(ids[i]!));
     });
   }

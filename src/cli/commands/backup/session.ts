@@ -7,6 +7,7 @@ import { type Marker, readMarker } from '../../../backup/marker.ts';
 import { Scratch } from '../../../backup/scratch/scratch.ts';
 import { FolderStore } from '../../../io/objects/folder-store.ts';
 import { S3Store, type S3WriteOptions } from '../../../io/objects/s3-store.ts';
+import { isDiskFull } from '../../../io/os/disk-usage.ts';
 import { adoptQuietly, memoryBudget } from '../../../io/os/memory-budget.ts';
 import { isWritableFolder, TemporaryPageFile } from '../../../io/os/page-file.ts';
 import { hasDied, processState } from '../../../io/os/process-state.ts';
@@ -24,6 +25,8 @@ import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { Stopped, untilSignal } from '../../../text/until-signal.ts';
 import type { PlaceFlags } from '../../definitions/backup.ts';
+
+const FULL_HINT = 'make room on that disk; a prune needs some too, for a new index';
 
 export interface Place extends LockComponents {
   readonly scratch: Scratch;
@@ -103,7 +106,8 @@ export async function withPlace<T>(
     });
   } catch (error) {
     if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);
-    throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
+    if (!(error instanceof ObjectStoreError)) throw error;
+    throw new CliError(printable(error.message), isDiskFull(error.cause ?? error) ? FULL_HINT : undefined);
   } finally {
     store.close();
     file.clear();

@@ -29,7 +29,7 @@ export function nameProblem(name: string, lengthMax = SNAPSHOT_NAME_LENGTH_MAX):
   if (name.length > lengthMax) return `a name has at most ${lengthMax} characters`;
   return NAME.test(name)
     ? undefined
-    : 'a name has letters, digits and . _ + -, and begins with a letter or a digit';
+    : 'a name has ASCII letters, digits and . _ + -, and begins with a letter or a digit';
 }
 
 const SESSION_PREFIX = 'session:';

@@ -265,7 +265,11 @@ export interface LocatedCopy {
 export interface HasBlocks {
   blockIds: Uint8Array[];
   /** If not 0, the present copies count as uploaded again with this index. */
-  uploadedAt?: number | undefined;
+  uploadedAt?:
+    | number
+    | undefined;
+  /** a copy counts only if its file reaches so far; not with uploaded_at */
+  inFiles?: boolean | undefined;
 }
 
 /** Sums up the copies on this node in ranges of identifiers. A node of release 0.4 lacks it. */
@@ -2118,7 +2122,7 @@ export const LocatedCopy: MessageFns<LocatedCopy> = {
 };
 
 function createBaseHasBlocks(): HasBlocks {
-  return { blockIds: [], uploadedAt: undefined };
+  return { blockIds: [], uploadedAt: undefined, inFiles: undefined };
 }
 
 export const HasBlocks: MessageFns<HasBlocks> = {
@@ -2128,6 +2132,9 @@ export const HasBlocks: MessageFns<HasBlocks> = {
     }
     if (message.uploadedAt !== undefined) {
       writer.uint32(16).uint64(message.uploadedAt);
+    }
+    if (message.inFiles !== undefined) {
+      writer.uint32(24).bool(message.inFiles);
     }
     return writer;
   },
@@ -2159,6 +2166,14 @@ export const HasBlocks: MessageFns<HasBlocks> = {
             }
 
             message.uploadedAt = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.inFiles = reader.bool();
             continue;
           }
         }

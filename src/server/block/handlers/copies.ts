@@ -25,7 +25,7 @@ const rangeFromWire = ({ after, until }: BlockIdRange): IdRange => ({
 
 export async function has(context: BlockContext, request: HasBlocks): Promise<ReplyBody> {
   const ids = request.blockIds.map(blockIdFromWire);
-  const present = await context.local.has(ids, request.uploadedAt);
+  const present = await context.local.has(ids, request.uploadedAt, request.inFiles);
   return { $case: 'has', value: { present } };
 }
 

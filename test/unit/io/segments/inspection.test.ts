@@ -47,6 +47,18 @@ describe('inspection of segments', () => {
       await store.close();
     }));
 
+  it('tells which blocks a cut or deleted file has lost, without reading it', () =>
+    withBlocks(async (fixture, store, blocks) => {
+      const ids = blocks.map(({ id }) => id);
+      const lacking = async (): Promise<number[]> =>
+        (await store.has(ids, true)).flatMap((isThere, at) => (isThere ? [] : at));
+      assert.deepEqual(await lacking(), []);
+      await truncate(fixture.path(1), 10_000);
+      await unlink(fixture.path(2));
+      assert.deepEqual(await lacking(), [2, 3, 4, 5, 6, 7]);
+      await store.close();
+    }));
+
   it('deletes a segment after its time in quarantine, but not while a block depends on it', (t) =>
     withBlocks(async (fixture, store, blocks) => {
       await flipByte(fixture.path(1), 40);
