@@ -24,6 +24,7 @@ import { CliError } from '../text/cli-error.ts';
 import { votersThatMayFail } from './health/voters.ts';
 import { deniedError, isRejection, noServersError } from './no-servers.ts';
 import {
+  askPatiently,
   askServers,
   leaderAmong,
   membersKnownTo,
@@ -181,7 +182,8 @@ export class ClusterClient {
   async leaderStatus(why = 'no leader'): Promise<ServerStatus> {
     let reason = why;
     for (;;) {
-      const { statuses, failures } = await askServers(this.#addresses, this.#calls);
+      const leftMs = this.#endMs - this.#calls.nowMs();
+      const { statuses, failures } = await askPatiently(this.#addresses, leftMs, this.#calls);
       if (statuses.length === 0) {
         const error = noServersError(this.#addresses, failures);
         if (failures.some(isRejection)) throw error;

@@ -14,7 +14,7 @@ import { numbered } from '../text/output.ts';
 import { printable } from '../text/terminal-text.ts';
 import { type ClusterFlags, findAddresses } from './discovery/find-servers.ts';
 import { contactError, noServersError, refusedKeyError } from './no-servers.ts';
-import { askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
+import { askPatiently, askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
 
 /** Flags of all commands that work with files of the cluster. */
 export interface FileFlags extends ClusterFlags {
@@ -69,13 +69,13 @@ export function connectAs(
   );
 }
 
-/** Fails at once if no server answers, instead of waiting for the timeout. */
+/** Fails at once if no server runs, instead of waiting for the timeout. */
 async function connect(
   addresses: readonly string[],
   timeoutMs: number,
   at: string | undefined,
 ): Promise<TreeClient> {
-  const { statuses, failures } = await askServers(addresses);
+  const { statuses, failures } = await askPatiently(addresses, timeoutMs);
   if (statuses.length === 0) throw noServersError(addresses, failures);
   const withoutMetadata = new Set(
     statuses.filter(({ roles }) => !roles.includes('meta')).map(({ address }) => address),

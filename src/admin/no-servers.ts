@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { type ProblemKind, problemKind } from '../io/grpc/connection-problem.ts';
+import { isSlow, type ProblemKind, problemKind } from '../io/grpc/connection-problem.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import type { NoServersError } from '../library/tree-client.ts';
 import { CliError } from '../text/cli-error.ts';
@@ -17,6 +17,7 @@ const NEW_KEY_ADVICE =
 
 /** On a machine of a real cluster, `ringfs up` would start a second and empty one. */
 function startAdvice(reason: string): string {
+  if (isSlow(reason)) return 'the server runs, but is overloaded or hangs; try again, and see its log';
   const other = 'or name other servers: --servers HOST:PORT[,HOST:PORT...]';
   const isTrial = !isSetUp(readMachineFiles(configDirectory())) && /(^|\s)127\.0\.0\.1:/.test(reason);
   return isTrial
@@ -87,7 +88,8 @@ export function noServersError(addresses: readonly string[], reasons: readonly s
     }
     return new CliError(`cannot connect to ${rejection}`, noServersAdvice(rejection));
   }
-  const reason = reasons.find((each) => problemKind(each) !== undefined) ?? reasons[0] ?? '';
+  const reason =
+    reasons.find((each) => problemKind(each) !== undefined) ?? reasons.find(isSlow) ?? reasons[0] ?? '';
   const detail = reason === '' ? '' : ` (${reason})`;
   const message = `no server answers at ${addresses.join(', ')}${detail}`;
   return new CliError(message, noServersAdvice(message));

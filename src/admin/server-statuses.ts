@@ -1,6 +1,7 @@
 import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
 import type { ServerStatus } from '../gen/ringfs/v1/admin.ts';
 import { callAdmin } from '../io/grpc/admin-client.ts';
+import { isSlow } from '../io/grpc/connection-problem.ts';
 
 const ASK_TIMEOUT_MS = 3_000;
 
@@ -13,11 +14,17 @@ export const STATUS_CALLS: StatusCalls = {
   fetchStatus: (address, timeoutMs) => callAdmin(address, 'status', {}, timeoutMs),
 };
 
-/** Asks all servers at once. `failures` has the reasons of those that do not answer. */
+interface Answers {
+  readonly statuses: readonly ServerStatus[];
+  /** The reasons of the servers that do not answer. */
+  readonly failures: readonly string[];
+}
+
+/** Asks all servers at once. */
 export async function askServers(
   addresses: readonly string[],
   calls: StatusCalls = STATUS_CALLS,
-): Promise<{ readonly statuses: readonly ServerStatus[]; readonly failures: readonly string[] }> {
+): Promise<Answers> {
   const answers = await Promise.allSettled(
     addresses.map((address) => calls.fetchStatus(address, ASK_TIMEOUT_MS)),
   );
@@ -25,6 +32,23 @@ export async function askServers(
     statuses: answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
     failures: answers.flatMap((a) => (a.status === 'rejected' ? [(a.reason as Error).message] : [])),
   };
+}
+
+/** Like `askServers`. If none answers and some are only slow, it waits for the first of those. */
+export async function askPatiently(
+  addresses: readonly string[],
+  timeoutMs: number,
+  calls: StatusCalls = STATUS_CALLS,
+): Promise<Answers> {
+  const answers = await askServers(addresses, calls);
+  if (answers.statuses.length > 0 || timeoutMs <= ASK_TIMEOUT_MS) return answers;
+  const slow = addresses.filter((_, at) => isSlow(answers.failures[at]!));
+  return await Promise.any(
+    slow.map((address) => calls.fetchStatus(address, timeoutMs - ASK_TIMEOUT_MS)),
+  ).then(
+    (status) => ({ statuses: [status], failures: [] }),
+    () => answers,
+  );
 }
 
 interface Leader {

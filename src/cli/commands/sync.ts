@@ -4,7 +4,7 @@ import { parseMountInfo } from '../../../mount/mount-point.ts';
 import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { contactError, noServersError } from '../../admin/no-servers.ts';
-import { askServers } from '../../admin/server-statuses.ts';
+import { askPatiently } from '../../admin/server-statuses.ts';
 import { isConflictName } from '../../base/conflict-name.ts';
 import { modeWithoutListAt } from '../../client/files/access-list.ts';
 import { WrongPartner } from '../../daemon/sync/sync-partner.ts';
@@ -30,6 +30,9 @@ import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, shown, warn } from '../../text/terminal-text.ts';
 import { abortedAfter, stopSignal } from '../../text/until-signal.ts';
 import type { SyncFlags } from '../definitions/sync.ts';
+
+/** The wait for the first answer of overloaded servers, as other commands have it by default. */
+const SLOW_SERVERS_MS = 60_000;
 
 const RECOVERED =
   'ringfs: the cluster was restored since the last sync; this sync deletes nothing, and keeps both sides\n';
@@ -60,7 +63,7 @@ export async function runSync(local: string, remote: string, flags: SyncFlags): 
     throw usageError('--watch and --forget-disks exclude each other');
   }
   const addresses = findAddresses(flags);
-  const { statuses, failures } = await askServers(addresses);
+  const { statuses, failures } = await askPatiently(addresses, SLOW_SERVERS_MS);
   if (statuses.length === 0) throw noServersError(addresses, failures);
   using bar = new ProgressBar({ quiet: flags.json === true || flags.dryRun === true });
   const options: SyncedFolderOptions = {

@@ -15,6 +15,7 @@ export const KEY_UNWANTED = 'the server has no keys, and is reached without one'
 export const OTHER_KEY = 'the server has the key of another cluster';
 const CLOCKS = 'the clocks of the two machines differ';
 const UNREACHABLE = 'not reachable';
+const SLOW = 'connected, but no answer in time';
 
 /** Time for the handshake that shows whether a server has keys. */
 const PROBE_TIMEOUT_MS = 2_000;
@@ -37,13 +38,16 @@ export function problemKind(message: string): ProblemKind | undefined {
   return message.includes(': DNS ') ? 'dns' : undefined;
 }
 
+/** Whether a process listens there. It may be overloaded, so waiting can help. */
+export const isSlow = (message: string): boolean => message.includes(SLOW);
+
 /** How a call has ended. */
 export type CallStatus = Pick<ServiceError, 'code' | 'details'>;
 
 /** Why a call got no answer, in a few words. */
 export async function connectionProblem({ code, details }: CallStatus, attempt: Attempt): Promise<string> {
   const { keys, reached, serverValidFromMs } = attempt;
-  if (code === status.DEADLINE_EXCEEDED) return 'no answer in time';
+  if (code === status.DEADLINE_EXCEEDED) return reached === undefined ? 'no answer in time' : SLOW;
   if (code !== status.UNAVAILABLE) return details;
   // With other details, the connection was open before it broke.
   if (reached === undefined || !details.startsWith('No connection established')) return UNREACHABLE;
