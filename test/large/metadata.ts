@@ -19,9 +19,7 @@ export const METADATA: Job = {
     yield await cluster.step('commit the files', () =>
       cluster.withClient((client) =>
         fill(client, size, async (at) => {
-          if (at % DIRECTORIES_PER_SNAPSHOT === 0) {
-            await cluster.run('snapshot', 'create', `//d${at}`, `s${at}`);
-          }
+          if (at % DIRECTORIES_PER_SNAPSHOT === 0) await client.snapshots.take(`s${at}`, `/d${at}`, false);
         }),
       ),
     );
