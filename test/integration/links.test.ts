@@ -47,7 +47,7 @@ describe('links to files and folders', () => {
     await site.start(2);
     tree = await connect({ servers: [site.group.addresses()], keyFile: site.file('cluster.key') });
     alice = await site.token('home', 'alice', '--owner', '1001:1001');
-    await site.ok('client', 'set', 'alice', '--path', '/home/alice');
+    await site.confine('alice', alice);
     for (const path of ['/diary', '/home/diary', '/home/alice/diary']) await write(path, PRIVATE);
   });
   after(async () => {

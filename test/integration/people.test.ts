@@ -60,7 +60,7 @@ describe('a cluster that knows its people', () => {
 
   it('gives a person a home, a quota and a login, and the same again', async () => {
     web = await site.token(...HOME.slice(1));
-    await site.ok('client', 'set', 'alice', '--path', '/home/alice');
+    await site.confine('alice', web);
     assert.equal(await described('/home/alice'), '1001:1002 700');
     assert.equal((await tree.stat('/home')).uid, process.getuid?.());
     assert.deepEqual(JSON.parse((await site.ask('/v1/login', { token: web })).text), {

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { chromium } from 'playwright-core';
 import { basic, DavClient, submit } from '../support/mount/dav-client.ts';
+import { untilConfined } from '../support/processes/confined-login.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { succeeds } from '../support/processes/run-ringfs.ts';
 import { sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
@@ -61,7 +62,7 @@ describe('WebDAV with real clients, beside a mount', () => {
     token = (await command('client', 'home', 'alice', '--owner', '1001:1001', '--quota', '64M')).trim();
     await command('client', 'set', 'alice', '--path', '/home/alice');
     alice = new DavClient(port, basic('alice', token));
-    await served();
+    await untilConfined(url, token, '/home/alice');
   });
   after(async () => {
     await cluster.remove();
@@ -178,7 +179,7 @@ describe('WebDAV with real clients, beside a mount', () => {
     await command('client', 'set', 'bob', '--path', '/home/bob');
     await command('quota', 'set', '--user', '1002', '--bytes', '12M');
     const bob = new DavClient(Number(new URL(url).port), basic('bob', token));
-    await until('the gateway takes the token', async () => (await bob.status('OPTIONS', '')) === 200);
+    await untilConfined(url, token, '/home/bob');
     assert.equal(await bob.put('large', randomBytes(13 * MIB)), 507);
     assert.equal(await bob.put('fits', randomBytes(8 * MIB)), 201);
   });

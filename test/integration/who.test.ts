@@ -137,7 +137,7 @@ it('the busiest user of a gateway is the login', async (t) => {
   t.after(() => site.close());
   await site.start(1);
   const token = await site.token('home', 'carol', '--owner', '3000003:3000003');
-  await site.ok('client', 'set', 'carol', '--path', '/home/carol');
+  await site.confine('carol', token);
   await site.done('/v1/files/f', { method: 'PUT', token, body: 'text' });
   assert.match(await site.ok('usage', '--by', 'user'), /^carol \(3000003\) +4 B/m);
   await until('sessions names her', async () => {

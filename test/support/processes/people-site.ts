@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import path from 'node:path';
 import { newKeyFile } from '../../../src/admin/new-keys.ts';
+import { untilConfined } from './confined-login.ts';
 import { runRingfs, succeeds } from './run-ringfs.ts';
 import { ServerGroup, ServerHandle } from './server-group.ts';
 import { type Finished, until } from './test-cluster.ts';
@@ -107,6 +108,15 @@ export class PeopleSite {
   /** The token that a command prints. */
   async token(...args: string[]): Promise<string> {
     return (await this.ok('client', ...args)).trim();
+  }
+
+  /** Confines a name to its home, and waits until the gateways know that. */
+  async confine(name: string, token: string): Promise<void> {
+    await this.ok('client', 'set', name, '--path', `/home/${name}`);
+    // The first handle is that of the server.
+    for (let at = 0; at < this.#handles.length - 1; at++) {
+      await untilConfined(`http://${this.#addressOf(at)}`, token, `/home/${name}`);
+    }
   }
 
   /** Sends `target` as it is. fetch would resolve its dots. */
