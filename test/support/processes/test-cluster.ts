@@ -66,6 +66,9 @@ export async function until<T>(
   }
 }
 
+/** A test beside this one may run `unshare -m`. Its copy of our mount then outlives our unmount. */
+const HELD_ELSEWHERE = 'programs are still using the detached mount';
+
 export class TestCluster {
   readonly data: string;
   readonly mount: string;
@@ -248,7 +251,7 @@ export class TestCluster {
   /** The lines of all logs with the level `error` or `fatal`. */
   loggedErrors(): string[] {
     return this.#logLines().flatMap(({ lines }) =>
-      lines.filter((line) => /^{"level":"(error|fatal)"/.test(line)),
+      lines.filter((line) => /^{"level":"(error|fatal)"/.test(line) && !line.includes(HELD_ELSEWHERE)),
     );
   }
 
