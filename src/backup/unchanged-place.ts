@@ -41,7 +41,6 @@ export async function indexesIfUnchanged(
   c: Components,
   last: Backup,
 ): Promise<readonly string[] | undefined> {
-  if (last.bundlesDigest === undefined) return undefined;
   const indexes = await indexesOf(c.store, last);
   const names = objectNames([], indexes);
   const isUnchanged =

@@ -29,10 +29,8 @@ import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, shown, warn } from '../../text/terminal-text.ts';
 import { abortedAfter, stopSignal } from '../../text/until-signal.ts';
+import { TIMEOUT_SECONDS_DEFAULT } from '../definitions/common.ts';
 import type { SyncFlags } from '../definitions/sync.ts';
-
-/** The wait for the first answer of overloaded servers, as other commands have it by default. */
-const SLOW_SERVERS_MS = 60_000;
 
 const RECOVERED =
   'ringfs: the cluster was restored since the last sync; this sync deletes nothing, and keeps both sides\n';
@@ -63,7 +61,7 @@ export async function runSync(local: string, remote: string, flags: SyncFlags): 
     throw usageError('--watch and --forget-disks exclude each other');
   }
   const addresses = findAddresses(flags);
-  const { statuses, failures } = await askPatiently(addresses, SLOW_SERVERS_MS);
+  const { statuses, failures } = await askPatiently(addresses, TIMEOUT_SECONDS_DEFAULT * 1000);
   if (statuses.length === 0) throw noServersError(addresses, failures);
   using bar = new ProgressBar({ quiet: flags.json === true || flags.dryRun === true });
   const options: SyncedFolderOptions = {

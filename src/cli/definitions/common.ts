@@ -67,8 +67,12 @@ export const ofCluster = sharedOptions((command, dataHelp: string = 'data direct
 export const servers = (description = SERVERS_HELP) =>
   new Option('--servers <addresses>', description).argParser(parseAddresses);
 
+export const TIMEOUT_SECONDS_DEFAULT = 60;
+
 export const timeout = (description = 'time limit') =>
-  new Option('--timeout <seconds>', description).argParser(duration(1, DAY_SECONDS)).default(60);
+  new Option('--timeout <seconds>', description)
+    .argParser(duration(1, DAY_SECONDS))
+    .default(TIMEOUT_SECONDS_DEFAULT);
 
 export const scratch = () =>
   new Option(
