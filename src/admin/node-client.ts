@@ -176,7 +176,7 @@ export function drainWithProgress(
     bar.show(
       total - left,
       total,
-      `${id}: ${leftOf(node)} left${node.alive ? '' : ', but it does not answer'}`,
+      `${id}: ${leftOf(node)} left${node.alive ? '; that goes on if you end this command' : ', but it does not answer'}`,
     );
   };
   return client.drained(id, show).finally(() => bar.end());
