@@ -123,10 +123,14 @@ export class BlockRole {
 
   /**
    * Opens the store. The node serves after start(). Throws the store's error for a damaged
-   * directory.
+   * directory, and the reason of `stopping`.
    */
-  static async open(components: RoleComponents, options: ServerOptions): Promise<BlockRole> {
-    const { timers, logger, blockDisk } = components;
+  static async open(
+    components: RoleComponents,
+    options: ServerOptions,
+    onRebuilt: (doneBytes: number, totalBytes: number) => void,
+  ): Promise<BlockRole> {
+    const { timers, logger, blockDisk, stopping: signal } = components;
     const { id, clusterId, data, capacityBytes } = options;
     let role: BlockRole | undefined;
     const share = new PoolShare();
@@ -134,7 +138,7 @@ export class BlockRole {
     const open = (onIndexDamaged: (reason: string) => void): Promise<BlockStore> =>
       openBlockStore(
         path.join(data, 'block'),
-        { timers, random: systemRandom, logger, onIndexDamaged, share, waits },
+        { timers, random: systemRandom, logger, onIndexDamaged, share, waits, signal, onRebuilt },
         {
           clusterId,
           nodeId: id,

@@ -67,7 +67,7 @@ export function refusal(serverId: string, clusterId: string, error: BootstrapRef
   );
 }
 
-/** The process was stopped while it waited for other servers. */
+/** The process was stopped during its start. */
 export class StartStoppedError extends Error {
   override readonly name = 'StartStoppedError';
 }

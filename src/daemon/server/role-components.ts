@@ -18,6 +18,8 @@ export interface RoleComponents {
   readonly diskOf: (role: 'meta' | 'block') => OwnDisk;
   /** The file system of the blocks, and the free bytes that the metadata needs there. */
   readonly blockDisk: { readonly id: string; readonly keptBytes: () => number };
+  /** Aborted when the process is told to stop, also during its start. */
+  readonly stopping: AbortSignal;
   /** Ends the process, which can do nothing useful any more. */
   readonly fail: (reason: string) => void;
 }

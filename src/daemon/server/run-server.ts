@@ -290,21 +290,19 @@ async function startGateway(
   return gateway;
 }
 
-/** Undefined if `stopSignal` came before the cluster was formed. Throws CliError. */
+/** Undefined if `stopSignal` came before the start had ended. Throws CliError. */
 async function startServer(
   options: ServerOptions,
   { logger, auditLogger }: { readonly logger: Logger; readonly auditLogger: Logger },
   stopSignal: Promise<string>,
 ): Promise<ServerProcess | undefined> {
   const server = new ServerProcess(options, logger, auditLogger);
-  // Only the wait for other servers has to be interrupted. All other steps of a start end on their
-  // own.
   void stopSignal.then(() => server.stopWaiting());
   try {
     await server.start();
   } catch (error) {
     const stopped = error instanceof StartStoppedError;
-    if (stopped) logger.info({}, 'stopping before the cluster was formed');
+    if (stopped) logger.info({}, 'stopping before the start has ended');
     else logger.error({ err: error }, 'the server could not start');
     await server.stop().catch((reason: unknown) => {
       logger.error({ err: reason }, 'the server did not stop cleanly after its failed start');

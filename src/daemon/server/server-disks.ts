@@ -8,7 +8,6 @@ import { ThreadProbe } from '../../io/disk-probe/thread-probe.ts';
 import { ReserveFile, type ReserveFileComponents } from '../../io/os/reserve-file.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
 import { WatchedDisk } from '../../server/disks/watched-disk.ts';
-import { StartStoppedError } from './first-start.ts';
 
 type StoringRole = 'meta' | 'block';
 
@@ -18,7 +17,6 @@ const USES = { meta: DiskUse.METADATA, block: DiskUse.BLOCKS } as const;
 export class ServerDisks {
   readonly #components: ReserveFileComponents;
   readonly #reserves: ReserveFile[] = [];
-  readonly #abort = new AbortController();
   /** Why the start waits. Undefined: it does not. */
   waiting: string | undefined;
   readonly #ids = new Map<StoringRole, string>();
@@ -31,9 +29,14 @@ export class ServerDisks {
 
   /**
    * Call it before the stores of the roles are opened. If it has to wait for space, it calls
-   * `listen` first, so that the status tells why. Throws errors of the disk, and StartStoppedError.
+   * `listen` first, so that the status tells why. Throws errors of the disk, and the reason of `signal`.
    */
-  async start(data: string, roles: readonly string[], listen: () => Promise<void>): Promise<void> {
+  async start(
+    data: string,
+    roles: readonly string[],
+    listen: () => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
     for (const role of ['meta', 'block'] as const) {
       if (!roles.includes(role)) continue;
       const folder = path.join(data, role);
@@ -46,7 +49,7 @@ export class ServerDisks {
       }
       const reserve = new ReserveFile(this.#components, folder);
       this.#reserves.push(reserve);
-      await reserve.start(this.#abort.signal, async () => {
+      await reserve.start(signal, async () => {
         this.waiting = `the disk of ${folder} is full: free some space, and this server starts by itself`;
         this.#components.logger.error({ folder }, 'the disk is full: the start waits for space');
         await listen();
@@ -84,10 +87,6 @@ export class ServerDisks {
     const advice =
       'this server uses it again as soon as it works, and a new disk after a restart with --rejoin';
     return problem && `${problem}: check the disk; ${advice}`;
-  }
-
-  stopWaiting(): void {
-    this.#abort.abort(new StartStoppedError());
   }
 
   /**

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
+import { progressText } from '../../admin/health/job-lines.ts';
 import { deferred } from '../../base/async.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
@@ -22,6 +23,7 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
 import { isEnabled, logSwitches } from '../../io/unstable/switches.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { JobProgress } from '../../ports/long-job.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
 import { afterHello } from '../../server/block/greeting.ts';
 import { HealthMonitor } from '../../server/health/health-monitor.ts';
@@ -37,7 +39,7 @@ import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { BlockRole } from './block-role.ts';
 import { enrolmentHandlers } from './enrolment-handlers.ts';
 import { eraseStep, isErasure } from './erasure.ts';
-import { FirstStart } from './first-start.ts';
+import { FirstStart, StartStoppedError } from './first-start.ts';
 import { garbageStep } from './garbage-step.ts';
 import type { MetaRole } from './meta-role.ts';
 import { refuseClone } from './refuse-clone.ts';
@@ -74,7 +76,8 @@ export class ServerProcess implements MetricsSource {
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
-  #listening = false;
+  #listening: Promise<void> | undefined;
+  #rebuild: JobProgress | undefined;
   #supervised: SupervisedMeta | undefined;
   #block: BlockRole | undefined;
   #state: 'starting' | 'running' | 'stopping' = 'starting';
@@ -141,12 +144,12 @@ export class ServerProcess implements MetricsSource {
   }
 
   /**
-   * Interrupts a start that waits for other servers or for space. It then rejects with
-   * StartStoppedError.
+   * Interrupts a start that waits for other servers or for space, or rebuilds the block index. It
+   * then rejects with StartStoppedError.
    */
   stopWaiting(): void {
     this.#firstStart?.stop();
-    this.#disks.stopWaiting();
+    this.#stopping.abort(new StartStoppedError());
   }
 
   #groupKeeper(): GroupKeeper {
@@ -165,7 +168,7 @@ export class ServerProcess implements MetricsSource {
   async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
     const { roles, data } = this.#options;
     const disks = this.#disks;
-    await disks.start(data, roles, () => this.#listen());
+    await disks.start(data, roles, () => this.#listen(), this.#stopping.signal);
     this.#ownHealth.add({ disks: () => disks.disks(this.#block?.diskHealth) });
     if (roles.includes('block')) this.#options.onBlockDisk?.(disks.of('block'));
     const components: RoleComponents = {
@@ -180,12 +183,15 @@ export class ServerProcess implements MetricsSource {
         id: disks.blockDiskId,
         keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
       },
+      stopping: this.#stopping.signal,
       fail: this.#failure.resolve,
     };
     if (roles.includes('meta')) {
       this.#supervised = new SupervisedMeta(components, this.#options, firstStart, initialMembers);
     }
-    if (roles.includes('block')) this.#block = await BlockRole.open(components, this.#options);
+    if (roles.includes('block')) {
+      this.#block = await BlockRole.open(components, this.#options, (...bytes) => this.#rebuilt(...bytes));
+    }
     if (this.#supervised !== undefined) {
       this.#grpc.addMeta(this.#supervised.accept);
       this.#grpc.addRaft(this.#supervised);
@@ -210,8 +216,20 @@ export class ServerProcess implements MetricsSource {
     );
   }
 
-  async #listen(): Promise<void> {
-    if (this.#listening) return;
+  /** A start that rebuilds the block index listens at once, so that `ringfs status` can tell. */
+  #rebuilt(doneBytes: number, totalBytes: number): void {
+    this.#rebuild ??= new JobProgress(this.#timers, totalBytes, doneBytes);
+    this.#rebuild.doneBytes = doneBytes;
+    // The start reports a failure when it listens itself.
+    this.#listen().catch(() => undefined);
+  }
+
+  #listen(): Promise<void> {
+    this.#listening ??= this.#bind();
+    return this.#listening;
+  }
+
+  async #bind(): Promise<void> {
     try {
       await this.#grpc.listen(this.#options.listen);
     } catch (error) {
@@ -221,7 +239,6 @@ export class ServerProcess implements MetricsSource {
         'another process uses the port, or this machine does not have the address; choose another with --listen',
       );
     }
-    this.#listening = true;
   }
 
   #adminHandlers(firstStart: FirstStart): AdminHandlers {
@@ -407,6 +424,10 @@ export class ServerProcess implements MetricsSource {
     if (waiting.length > 0) {
       return { status: this.#state, detail: `waiting for ${waiting.join(', ')}: see the log of this server` };
     }
+    if (this.#state === 'starting' && this.#rebuild !== undefined) {
+      const progress = progressText(this.#rebuild.status('', false));
+      return { status: 'starting', detail: `rebuilding the index of its blocks: ${progress}` };
+    }
     if (this.#state !== 'running') return { status: this.#state, detail: this.#disks.waiting ?? '' };
     // A failed disk is the cause of the other problems.
     const cause = this.#disks.problem ?? this.#supervised?.supervisor.problem();
@@ -429,7 +450,6 @@ export class ServerProcess implements MetricsSource {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.stopWaiting();
-    this.#stopping.abort();
     this.#monitor.stop();
     this.#block?.quiesce();
     this.#meta?.quiesce();

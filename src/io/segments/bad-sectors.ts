@@ -14,6 +14,10 @@ export class BadSectors {
   readonly #pages = new Map<number, number[]>();
   #count = 0;
 
+  get isEmpty(): boolean {
+    return this.#count === 0;
+  }
+
   has(segment: number): boolean {
     return this.#pages.has(segment);
   }

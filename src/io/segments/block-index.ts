@@ -25,6 +25,18 @@ export interface Checkpoint {
   readonly counters: BlockCounters;
 }
 
+/** The index has exactly the records before `position`, and its rebuild goes on there. */
+export interface RebuildPosition extends Checkpoint {
+  /** The number of segment files. With another number, the rebuild begins anew. */
+  readonly segments: number;
+}
+
+export interface IndexChange {
+  readonly id: BlockId;
+  /** Undefined deletes the entry. */
+  readonly entry: IndexEntry | undefined;
+}
+
 const ENTRY_PREFIX = Uint8Array.of(0x62); // "b"
 const ENTRY_END = Uint8Array.of(0x63);
 const CHECKPOINT_KEY = new TextEncoder().encode('checkpoint');
@@ -33,6 +45,8 @@ const JOB_PREFIX = Uint8Array.of(0x6a); // "j"
 const JOB_END = Uint8Array.of(0x6b);
 const ENTRY_BYTES = 28;
 const CHECKPOINT_BYTES = STORE_ID_BYTES + 32;
+/** It takes the place of the checkpoint. RingFS 0.4.0 takes a row of this length for none. */
+const REBUILD_POSITION_BYTES = CHECKPOINT_BYTES + 4;
 /** In a checkpoint. RingFS 0.4.0 writes 0 there at its start, and does not know the summary. */
 const SUMMARY_FLAG_AT = STORE_ID_BYTES + 4;
 
@@ -84,15 +98,18 @@ export class BlockIndex {
     throw new BlockStoreError('io', reason);
   }
 
-  /** Not synced. After a crash of the machine, a start finds lost changes in the segments. */
-  async apply(
-    changes: readonly { readonly id: BlockId; readonly entry: IndexEntry | undefined }[],
-  ): Promise<void> {
+  /**
+   * Not synced. After a crash of the machine, a start finds lost changes in the segments. A rebuild
+   * stores or deletes its position in the same batch.
+   */
+  async apply(changes: readonly IndexChange[], rebuilt?: RebuildPosition | 'none'): Promise<void> {
     const batch = changes.map(({ id, entry }): KvWrite => {
       if (entry === undefined) return { type: 'del', key: entryKey(id) };
       return putOf(entryKey(id), encodeEntry(entry));
     });
     if (this.#hasSummary) batch.push({ type: 'del', key: SUMMARY_KEY });
+    if (rebuilt === 'none') batch.push({ type: 'del', key: CHECKPOINT_KEY });
+    else if (rebuilt !== undefined) batch.push(putOf(CHECKPOINT_KEY, encodeRebuildPosition(rebuilt)));
     try {
       await this.#kv.write(batch, { sync: false });
       this.#hasSummary = false;
@@ -142,16 +159,14 @@ export class BlockIndex {
 
   async checkpoint(): Promise<Checkpoint | undefined> {
     const value = await this.#row(CHECKPOINT_KEY);
-    if (value?.length !== CHECKPOINT_BYTES) return undefined;
-    const view = new DataView(value.buffer, value.byteOffset + STORE_ID_BYTES);
-    return {
-      storeId: value.slice(0, STORE_ID_BYTES),
-      position: { segment: view.getUint32(0, true), offset: Number(view.getBigUint64(8, true)) },
-      counters: {
-        blocks: Number(view.getBigUint64(16, true)),
-        storedBytes: Number(view.getBigUint64(24, true)),
-      },
-    };
+    return value?.length === CHECKPOINT_BYTES ? decodeCheckpoint(value) : undefined;
+  }
+
+  async rebuildPosition(): Promise<RebuildPosition | undefined> {
+    const value = await this.#row(CHECKPOINT_KEY);
+    if (value?.length !== REBUILD_POSITION_BYTES) return undefined;
+    const segments = new DataView(value.buffer, value.byteOffset).getUint32(CHECKPOINT_BYTES, true);
+    return { ...decodeCheckpoint(value), segments };
   }
 
   /**
@@ -163,13 +178,7 @@ export class BlockIndex {
     if (usage !== undefined && !this.#hasFailed) {
       batch.push(putOf(SUMMARY_KEY, encodeNumbers([usage.length].concat(usage, this.digests.save()))));
     }
-    const value = new Uint8Array(CHECKPOINT_BYTES);
-    value.set(checkpoint.storeId);
-    const view = new DataView(value.buffer, STORE_ID_BYTES);
-    view.setUint32(0, checkpoint.position.segment, true);
-    view.setBigUint64(8, BigInt(checkpoint.position.offset), true);
-    view.setBigUint64(16, BigInt(checkpoint.counters.blocks), true);
-    view.setBigUint64(24, BigInt(checkpoint.counters.storedBytes), true);
+    const value = encodeCheckpoint(checkpoint, CHECKPOINT_BYTES);
     value[SUMMARY_FLAG_AT] = Number(this.#hasSummary || batch.length > 0);
     await this.#kv.write([...batch, putOf(CHECKPOINT_KEY, value)], { sync: true });
   }
@@ -201,6 +210,35 @@ export class BlockIndex {
 
 function putOf(key: Uint8Array, content: Uint8Array): KvWrite {
   return { type: 'put', key, value: sealRow(key, content) };
+}
+
+function encodeCheckpoint({ storeId, position, counters }: Checkpoint, length: number): Uint8Array {
+  const value = new Uint8Array(length);
+  value.set(storeId);
+  const view = new DataView(value.buffer, STORE_ID_BYTES);
+  view.setUint32(0, position.segment, true);
+  view.setBigUint64(8, BigInt(position.offset), true);
+  view.setBigUint64(16, BigInt(counters.blocks), true);
+  view.setBigUint64(24, BigInt(counters.storedBytes), true);
+  return value;
+}
+
+function encodeRebuildPosition(rebuilt: RebuildPosition): Uint8Array {
+  const value = encodeCheckpoint(rebuilt, REBUILD_POSITION_BYTES);
+  new DataView(value.buffer).setUint32(CHECKPOINT_BYTES, rebuilt.segments, true);
+  return value;
+}
+
+function decodeCheckpoint(value: Uint8Array): Checkpoint {
+  const view = new DataView(value.buffer, value.byteOffset + STORE_ID_BYTES);
+  return {
+    storeId: value.slice(0, STORE_ID_BYTES),
+    position: { segment: view.getUint32(0, true), offset: Number(view.getBigUint64(8, true)) },
+    counters: {
+      blocks: Number(view.getBigUint64(16, true)),
+      storedBytes: Number(view.getBigUint64(24, true)),
+    },
+  };
 }
 
 function encodeNumbers(numbers: readonly number[]): Uint8Array {

@@ -1,24 +1,14 @@
-import { assert, defined } from '../../base/assert.ts';
 import { forEachLimited } from '../../base/async.ts';
 import { equalBytes, toHex } from '../../base/bytes.ts';
-import type { BlockId } from '../../base/ids.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BadSectors } from './bad-sectors.ts';
-import type { BlockIndex, Checkpoint, IndexEntry } from './block-index.ts';
+import type { BlockIndex, Checkpoint } from './block-index.ts';
 import type { SegmentFile, SegmentFiles } from './files.ts';
-import {
-  hasContent,
-  RECORD_DELETE,
-  RECORD_MOVE,
-  RECORD_PUT,
-  RECORD_TOUCH,
-  type RecordPosition,
-  SEGMENT_HEADER_BYTES,
-} from './format.ts';
-import { contentIsGood, type ScannedRecord, scanSegment } from './scan.ts';
+import { type RecordPosition, SEGMENT_HEADER_BYTES } from './format.ts';
+import { Replay } from './replay.ts';
+import { scanSegment } from './scan.ts';
 import { type Headers, neededHeaders, readHeaders, storeIdOf } from './segment-headers.ts';
-import { confirmRecords, isUnconfirmed } from './unconfirmed-records.ts';
 
 /** The state of the store after a recovery. */
 export interface RecoveredStore {
@@ -37,7 +27,15 @@ export interface RecoveredStore {
   readonly damaged: readonly number[];
 }
 
-export interface RecoveryComponents {
+/** A rebuild of the index reads the header of each record, which can take hours. */
+export interface RecoveryControl {
+  /** Ends the recovery with its reason. The next recovery goes on with a rebuild that has begun. */
+  readonly signal?: AbortSignal;
+  /** Gets the progress of a rebuild, in bytes of the segments. */
+  readonly onRebuilt?: (doneBytes: number, totalBytes: number) => void;
+}
+
+export interface RecoveryComponents extends RecoveryControl {
   readonly files: SegmentFiles;
   readonly index: BlockIndex;
   readonly logger: Logger;
@@ -50,8 +48,6 @@ export interface RecoveryOptions {
   readonly rebuildVerifyBytes?: number;
 }
 
-/** Records that are applied to the index in one batch. It limits the memory of a rebuild. */
-const REPLAY_BATCH_RECORDS = 512;
 /** A disk orders the seeks of calls that wait together. */
 const SIZES_IN_FLIGHT_MAX = 16;
 /** More than all puts that can be under way when the power fails. */
@@ -100,23 +96,23 @@ export async function recoverStore(
     return { ...nothing, storeId, sizes };
   }
   const checkpoint = usableCheckpoint(components, saved, storeId);
-  if (checkpoint === undefined) {
-    logger.warn({ segments: numbers.length }, 'block index is missing or stale: rebuilding it');
-    await index.clear();
-  }
-  const replay = new Replay(index, checkpoint);
-  const { sizes, tail, unread } = await replaySegments(components, replay, {
-    storeId,
-    numbers,
-    headers,
-    badSectors,
-    checkpoint,
-    rebuildVerifyBytes: owner.rebuildVerifyBytes ?? REBUILD_VERIFY_BYTES_DEFAULT,
-  });
+  const sizes = await sizesOf(files, numbers);
+  const start = checkpoint ?? (await beginRebuild(components, storeId, numbers.length));
+  const plan = { storeId, sizes, headers, badSectors, start, isRebuild: checkpoint === undefined };
+  const replay = replayOf(components, plan);
+  // A crash can tear any of the records that were written last, so their content is checked. To
+  // read all content would take hours, and the scrubber does it later.
+  const verifyFrom =
+    checkpoint?.position.segment ??
+    firstOfLast(sizes, owner.rebuildVerifyBytes ?? REBUILD_VERIFY_BYTES_DEFAULT);
+  const tail = await replaySegments(components, replay, plan, verifyFrom);
+  const unread = plan.isRebuild && numbers[0]! < verifyFrom;
   await badSectors.confirm(files);
   const { blocks, storedBytes } = replay;
   if (tail !== undefined) {
     await index.setCheckpoint({ storeId, position: tail, counters: { blocks, storedBytes } });
+  } else if (plan.isRebuild) {
+    await index.apply([], 'none');
   }
   const damaged = [...headers.keys()]
     .filter((segment) => headers.get(segment) === undefined || badSectors.has(segment))
@@ -124,26 +120,70 @@ export async function recoverStore(
   return { storeId, tail, blocks, storedBytes, sizes, lastSegment, unread, damaged };
 }
 
-/** Adds all records after the checkpoint to the index. */
+interface Plan {
+  readonly storeId: Uint8Array;
+  /** Bytes of each segment, in the order of their numbers. */
+  readonly sizes: Map<number, number>;
+  readonly headers: Headers;
+  readonly badSectors: BadSectors;
+  /** Undefined: the replay begins with the first record. */
+  readonly start: Checkpoint | undefined;
+  readonly isRebuild: boolean;
+}
+
+/** Returns the place where an interrupted rebuild goes on. Without one, it empties the index. */
+async function beginRebuild(
+  { index, logger }: RecoveryComponents,
+  storeId: Uint8Array,
+  segments: number,
+): Promise<Checkpoint | undefined> {
+  const begun = await index.rebuildPosition();
+  if (begun?.segments === segments && equalBytes(begun.storeId, storeId)) {
+    logger.warn({ segments, ...begun.position }, 'going on with the rebuild of the block index');
+    return begun;
+  }
+  logger.warn({ segments }, 'block index is missing or stale: rebuilding it');
+  await index.clear();
+  return undefined;
+}
+
+function replayOf({ index, signal, onRebuilt }: RecoveryComponents, plan: Plan): Replay {
+  const { storeId, sizes, badSectors, isRebuild } = plan;
+  const bytesBefore = new Map<number, number>();
+  let totalBytes = 0;
+  for (const [segment, size] of sizes) {
+    bytesBefore.set(segment, totalBytes);
+    totalBytes += size;
+  }
+  const replay: Replay = new Replay(index, {
+    counters: plan.start?.counters,
+    isExact: isRebuild,
+    store: async (changes, position) => {
+      signal?.throwIfAborted();
+      if (!isRebuild) return await index.apply(changes);
+      const counters = { blocks: replay.blocks, storedBytes: replay.storedBytes };
+      // Only the end of a recovery confirms a bad sector, so the next one must read it again.
+      await index.apply(
+        changes,
+        badSectors.isEmpty ? { storeId, position, counters, segments: sizes.size } : 'none',
+      );
+      onRebuilt?.(bytesBefore.get(position.segment)! + position.offset, totalBytes);
+    },
+  });
+  return replay;
+}
+
+/** Adds all records after the start to the index. Returns the place of the next record. */
 async function replaySegments(
   components: RecoveryComponents,
   replay: Replay,
-  plan: {
-    readonly storeId: Uint8Array;
-    readonly numbers: readonly number[];
-    readonly headers: Headers;
-    readonly badSectors: BadSectors;
-    readonly checkpoint: Checkpoint | undefined;
-    readonly rebuildVerifyBytes: number;
-  },
-): Promise<Pick<RecoveredStore, 'sizes' | 'tail' | 'unread'>> {
+  plan: Plan,
+  verifyFrom: number,
+): Promise<RecordPosition | undefined> {
   const { files, logger } = components;
-  const { storeId, numbers, headers, badSectors, checkpoint } = plan;
-  const sizes = await sizesOf(files, numbers);
-  const start = checkpoint?.position ?? { segment: 0, offset: 0 };
-  // A crash can tear any of the records that were written last, so their content is checked. To
-  // read all content would take hours, and the scrubber does it later.
-  const verifyFrom = checkpoint === undefined ? firstOfLast(sizes, plan.rebuildVerifyBytes) : start.segment;
+  const { storeId, sizes, headers, badSectors } = plan;
+  const numbers = [...sizes.keys()];
+  const start = plan.start?.position ?? { segment: 0, offset: 0 };
   const last = numbers.at(-1)!;
   let tail: RecordPosition | undefined;
   for (const segment of numbers.filter((number) => number >= start.segment)) {
@@ -174,7 +214,7 @@ async function replaySegments(
       await file.close();
     }
   }
-  return { sizes, tail, unread: numbers[0]! < verifyFrom && checkpoint === undefined };
+  return tail;
 }
 
 /** The first of the last segments that have `bytes` together. 0: all segments. Infinity: none. */
@@ -231,108 +271,4 @@ async function cutTail(
     await file.sync();
   }
   return { segment, offset: goodEnd };
-}
-
-interface ReplayedSegment {
-  readonly segment: number;
-  readonly file: SegmentFile;
-  /** Its records may be torn or not yet durable. The scan has checked their content. */
-  readonly isRecent: boolean;
-}
-
-/** Applies scanned records to the index in batches, and keeps exact counters. */
-class Replay {
-  blocks: number;
-  storedBytes: number;
-  /** True if all records are replayed into an empty index. Otherwise the index may be ahead. */
-  readonly #whole: boolean;
-  readonly #index: BlockIndex;
-  #batch: ScannedRecord[] = [];
-  #current: ReplayedSegment | undefined;
-
-  constructor(index: BlockIndex, checkpoint: Checkpoint | undefined) {
-    this.#index = index;
-    this.#whole = checkpoint === undefined;
-    this.blocks = checkpoint?.counters.blocks ?? 0;
-    this.storedBytes = checkpoint?.counters.storedBytes ?? 0;
-  }
-
-  begin(segment: ReplayedSegment): void {
-    assert(this.#batch.length === 0, 'flushed before the next segment');
-    this.#current = segment;
-  }
-
-  async add(record: ScannedRecord): Promise<void> {
-    this.#batch.push(record);
-    if (this.#batch.length >= REPLAY_BATCH_RECORDS) await this.flush();
-  }
-
-  async flush(): Promise<void> {
-    const batch = this.#batch;
-    this.#batch = [];
-    if (batch.length === 0) return;
-    const ids = [...new Set(batch.map(({ id }) => id))];
-    const entries = await this.#index.getMany(ids);
-    const indexed = new Map<BlockId, IndexEntry | undefined>(ids.map((id, i) => [id, entries[i]]));
-    const { segment, file, isRecent } = defined(this.#current, 'the segment that is replayed');
-    if (isRecent) {
-      await confirmRecords(
-        file,
-        batch.filter((record) => isUnconfirmed(record, segment, indexed.get(record.id))),
-      );
-    }
-    const changed = new Map<BlockId, IndexEntry | undefined>();
-    for (const record of batch) {
-      const seen = changed.has(record.id);
-      const known = seen ? changed.get(record.id) : indexed.get(record.id);
-      // The index is ahead and the block is deleted later, or its put record is lost.
-      if (record.type === RECORD_TOUCH && known === undefined) continue;
-      // A torn copy must not replace an earlier good one.
-      const replaces = hasContent(record.type) && known !== undefined;
-      if (replaces && !isRecent && !(await contentIsGood(file, record))) continue;
-      changed.set(record.id, this.#replayed(record, segment, known, seen));
-    }
-    await this.#index.apply([...changed].map(([id, entry]) => ({ id, entry })));
-  }
-
-  /**
-   * The entry of the block after this record. `seen`: `known` comes from this replay, not from an
-   * index that may be ahead.
-   */
-  #replayed(
-    { type, offset, length, compressedLength, uploadedAt }: ScannedRecord,
-    segment: number,
-    known: IndexEntry | undefined,
-    seen: boolean,
-  ): IndexEntry | undefined {
-    const entry = { segment, offset, length, compressedLength, uploadedAt, touchSegment: 0 };
-    switch (type) {
-      case RECORD_PUT:
-        // An entry at or after this record is of an index that is ahead: count the block now.
-        if (known === undefined || !isBefore(known, entry)) this.#count(1, length);
-        return entry;
-      case RECORD_MOVE:
-        // The put record has counted the block. In a replay of all records, it may be gone.
-        if (this.#whole && known === undefined) this.#count(1, length);
-        return entry;
-      case RECORD_TOUCH:
-        if (known === undefined || uploadedAt <= known.uploadedAt) return known;
-        return { ...known, uploadedAt, touchSegment: segment };
-      case RECORD_DELETE:
-        // A delete record is only written for an existing block. So a missing entry means that the
-        // index is ahead. In a replay of all records, it means that the segment with the put record
-        // was deleted earlier.
-        if (known !== undefined || !(this.#whole || seen)) this.#count(-1, -length);
-        return undefined;
-    }
-  }
-
-  #count(blocks: number, bytes: number): void {
-    this.blocks = Math.max(0, this.blocks + blocks);
-    this.storedBytes = Math.max(0, this.storedBytes + bytes);
-  }
-}
-
-function isBefore(a: RecordPosition, b: RecordPosition): boolean {
-  return a.segment < b.segment || (a.segment === b.segment && a.offset < b.offset);
 }

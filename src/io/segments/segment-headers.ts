@@ -50,12 +50,17 @@ interface HeaderOptions {
 
 /** Throws BlockStoreError for a segment of another cluster, or of a newer program. */
 export async function readHeaders(
-  { files, logger }: { readonly files: SegmentFiles; readonly logger: Logger },
+  {
+    files,
+    logger,
+    signal,
+  }: { readonly files: SegmentFiles; readonly logger: Logger; readonly signal?: AbortSignal },
   numbers: readonly number[],
   { owner, badSectors }: HeaderOptions,
 ): Promise<Headers> {
   const headers = new Map<number, SegmentHeader | undefined>();
   for (const segment of numbers) {
+    signal?.throwIfAborted();
     const bytes = await withSegment(files, segment, (file) =>
       headerBytesOf(badSectors.tolerate(segment, file)),
     );

@@ -35,7 +35,7 @@ import { DIRECT_BYTES_MIN } from './file-writes.ts';
 import type { SegmentFiles } from './files.ts';
 import { RECORD_DELETE, RECORD_PUT, RECORD_TOUCH, recordSize, STORE_ID_BYTES } from './format.ts';
 import { Inspection } from './inspection.ts';
-import { type RecoveredStore, type RecoveryOptions, recoverStore } from './recovery.ts';
+import { type RecoveredStore, type RecoveryControl, type RecoveryOptions, recoverStore } from './recovery.ts';
 import { Relocation } from './relocation.ts';
 import { openCached, type PlacedBlock, readBlock, readLeaves, SegmentReaders } from './segment-readers.ts';
 import { SegmentUsage } from './segment-usage.ts';
@@ -43,7 +43,7 @@ import { SegmentWriter } from './segment-writer.ts';
 import { storeError } from './store-error.ts';
 import { StoreGate } from './store-gate.ts';
 
-export interface SegmentStoreComponents {
+export interface SegmentStoreComponents extends RecoveryControl {
   readonly files: SegmentFiles;
   /** Holds the index and nothing else. The store closes it. */
   readonly kv: KvStore;
@@ -74,17 +74,18 @@ const SEGMENT_SIZE_BYTES_MIN = 8 * 1024 * 1024;
 const READ_ATTEMPTS_MAX = 8;
 const COUNTING_PAUSE_MS = 2;
 
-/** Opens the store, after a recovery (see recovery.ts). Throws BlockStoreError. */
+/** Opens the store, after a recovery (see recovery.ts). Throws BlockStoreError, and the reason of `signal`. */
 export async function openSegmentStore(
   components: SegmentStoreComponents,
   options: SegmentStoreOptions,
 ): Promise<BlockStore> {
-  const { files, kv, logger, timers } = components;
+  const { files, kv, logger, timers, signal } = components;
   const index = new BlockIndex({ kv, onDamaged: components.onIndexDamaged });
   const fail = (error: unknown): never => {
+    signal?.throwIfAborted();
     throw storeError(error);
   };
-  const recovered = await recoverStore({ files, index, logger }, options).catch(fail);
+  const recovered = await recoverStore({ ...components, index }, options).catch(fail);
   const { totalBytes } = await files.space().catch(fail);
   const roomBytes = Math.min(totalBytes, options.capacityBytes ?? totalBytes) * HEADROOM_PART;
   const segmentSizeBytesMax =

@@ -9,6 +9,7 @@ import {
   type SegmentFiles,
   segmentsIn,
 } from '../../../src/io/segments/files.ts';
+import type { RecoveryControl } from '../../../src/io/segments/recovery.ts';
 import { openSegmentStore, type SegmentStoreOptions } from '../../../src/io/segments/segment-store.ts';
 import type { BlockStore } from '../../../src/ports/block-store.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
@@ -38,9 +39,16 @@ export class SegmentFixture {
     return new SegmentFixture(await mkdtemp(join(tmpdir(), 'segments-')));
   }
 
-  open(options: Partial<SegmentStoreOptions> = {}): Promise<BlockStore> {
+  open(options: Partial<SegmentStoreOptions> = {}, control: RecoveryControl = {}): Promise<BlockStore> {
     return openSegmentStore(
-      { files: this.#files(), kv: this.kv, timers: this.clock, random: seededRandom(7), logger: this.logger },
+      {
+        files: this.#files(),
+        kv: this.kv,
+        timers: this.clock,
+        random: seededRandom(7),
+        logger: this.logger,
+        ...control,
+      },
       { clusterId: 'test', nodeId: 'n1', reserveBytes: 0, ...options },
     );
   }
