@@ -1,7 +1,8 @@
+import { ClusterClient } from '../../admin/cluster-client.ts';
 import { withAddresses } from '../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type Erasure, erase } from '../../admin/erase.ts';
-import { clusterReport } from '../../admin/health/cluster-report.ts';
+import { clusterReport, type Target } from '../../admin/health/cluster-report.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { progressText } from '../../admin/health/job-lines.ts';
 import { deniedError, requireAnswer } from '../../admin/no-servers.ts';
@@ -24,6 +25,8 @@ const PASS_TIMEOUT_MS = 600_000;
 /** A server answers after this time, and goes on with its work. */
 const WAIT_MS = 5_000;
 const LOOK_TIMEOUT_MS = 30_000;
+/** After a failure, the command waits this long for a leader. */
+const ELECTION_MS_MAX = 15_000;
 
 const PAST = 'To delete the history, run: ringfs gc --history 0';
 const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
@@ -34,23 +37,10 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   const known = findServers(withAddresses(addresses, flags));
   const dryRun = flags.dryRun === true;
   if (flags.erase === true && !dryRun) return reportErasure(await erase(known), flags);
-  const { servers, leader } = await clusterReport(known);
-  const answering = servers.filter((server) => server.health !== 'down');
-  requireAnswer(servers);
   const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
   const historyMs = flags.history && flags.history * 1000;
-  // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
-  const order = [...answering].sort((a, b) => Number(b.id === leader) - Number(a.id === leader));
-  let cluster: GarbageOfCluster | undefined;
-  const begun: NodeAt[] = [];
-  for (const { address } of order) {
-    const request = { dryRun, release: flags.release, olderThanMs, historyMs, waitMs: WAIT_MS };
-    const reply = await untilCollected(address, request);
-    cluster ??= reply.cluster;
-    if (reply.node !== undefined) begun.push({ address, node: reply.node });
-  }
-  if (cluster === undefined) throw new CliError('no leader answers', 'see: ringfs status');
-  const down = servers.filter((server) => server.health === 'down').map(({ id }) => id);
+  const request = { dryRun, release: flags.release, olderThanMs, historyMs, waitMs: WAIT_MS };
+  const { cluster, begun, down } = await collect(known, request);
   if (down.length > 0) {
     warn(`servers that do not answer were left out: ${down.join(', ')}; see: ringfs status`);
   }
@@ -64,6 +54,50 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     ...(heldBytes > 0 ? [`History and snapshots keep ${formatBytes(heldBytes)} more. ${PAST}`] : []),
     ...(cluster.held === true ? HELD.split('\n') : []),
   ]);
+}
+
+interface Collected {
+  readonly cluster: GarbageOfCluster;
+  readonly begun: readonly NodeAt[];
+  /** The servers that do not answer. */
+  readonly down: readonly string[];
+}
+
+/** Asks each server for its part. After an election, the new leader does what is left. */
+async function collect(known: readonly Target[], request: GarbageRequest): Promise<Collected> {
+  for (;;) {
+    const { servers, leader } = await clusterReport(known);
+    requireAnswer(servers);
+    const down = servers.filter(({ health }) => health === 'down').map(({ id }) => id);
+    // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
+    const order = servers
+      .filter(({ health }) => health !== 'down')
+      .sort((a, b) => Number(b.id === leader) - Number(a.id === leader));
+    const addresses = order.map(({ address }) => address);
+    try {
+      return { ...(await askInOrder(addresses, request)), down };
+    } catch (error) {
+      const term = servers.find(({ id }) => id === leader)?.raft?.term;
+      if (term === undefined) throw error;
+      const next = await new ClusterClient(addresses, ELECTION_MS_MAX).leaderStatus().catch(() => undefined);
+      if ((next?.raft?.term ?? term) <= term) throw error;
+    }
+  }
+}
+
+async function askInOrder(
+  addresses: readonly string[],
+  request: GarbageRequest,
+): Promise<Omit<Collected, 'down'>> {
+  let cluster: GarbageOfCluster | undefined;
+  const begun: NodeAt[] = [];
+  for (const address of addresses) {
+    const reply = await untilCollected(address, request);
+    cluster ??= reply.cluster;
+    if (reply.node !== undefined) begun.push({ address, node: reply.node });
+  }
+  if (cluster === undefined) throw new CliError('no leader answers', 'see: ringfs status');
+  return { cluster, begun };
 }
 
 function garbageAt(address: string, request: GarbageRequest): Promise<GarbageReply> {

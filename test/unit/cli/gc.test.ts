@@ -58,7 +58,7 @@ describe('ringfs gc', () => {
     assert.match(write.mock.calls.map((call) => call.arguments[0]).join(), /being freed on s1/);
   });
 
-  it('waits in further calls for the leader, and fails if that has stepped down meanwhile', async (t) => {
+  it('waits in further calls for the leader, and fails if that gives up in its term', async (t) => {
     const unfinished = { name: 'gc', doneBytes: 1, totalBytes: 2, slowed: false };
     const replies: GarbageReply[] = [
       { unfinished },
@@ -77,6 +77,33 @@ describe('ringfs gc', () => {
     ]);
     await assert.rejects(runGc([address], { json: true }), /the leader has changed/);
   });
+
+  for (const [how, end] of [
+    ['steps down', async (): Promise<GarbageReply> => ({})],
+    ['fails', (): Promise<GarbageReply> => Promise.reject(new Error('the server is stopping'))],
+  ] as const) {
+    it(`goes on with the new leader if the first one ${how}`, async (t) => {
+      const unfinished = { name: 'gc', doneBytes: 1, totalBytes: 2, slowed: false };
+      let leader = 's1';
+      const histories: unknown[] = [];
+      const first = async ({ resumesLeader }: GarbageRequest): Promise<GarbageReply> => {
+        if (leader !== 's1') return {};
+        if (resumesLeader !== true) return { unfinished };
+        leader = 's2';
+        return await end();
+      };
+      const second = async ({ historyMs }: GarbageRequest): Promise<GarbageReply> => {
+        histories.push(historyMs);
+        return { cluster: GarbageOfCluster.decode(NONE) };
+      };
+      const addresses = [
+        await serveAsLeader(t, { id: 's1', term: 1 }, { garbage: first }, () => leader === 's1'),
+        await serveAsLeader(t, { id: 's2', term: 2 }, { garbage: second }, () => leader === 's2'),
+      ];
+      await runGc(addresses, { json: true, history: 0 });
+      assert.deepEqual(histories, [0]);
+    });
+  }
 
   it('begins with the leader of the highest term, not with a deposed one', async (t) => {
     const asked: string[] = [];
