@@ -75,7 +75,7 @@ export async function scanSegment(
       continue;
     }
     const whole = !hasContent(header.type) || contentEnd({ ...header, offset }) <= size;
-    if (whole && (content === undefined || (await contentIsGood(file, { ...header, offset }, content)))) {
+    if (whole && (content === undefined || (await contentIsGood(reader, { ...header, offset }, content)))) {
       if (isPadding(offset)) paddingBytes += offset - goodEnd;
       else damagedBytes += offset - goodEnd;
       await onRecord({ ...header, offset });
@@ -98,7 +98,7 @@ function contentEnd(record: ScannedRecord): number {
 
 /** Reads and hashes the content of a record. */
 export async function contentIsGood(
-  file: SegmentFile,
+  file: Pick<SegmentFile, 'read'>,
   record: ScannedRecord,
   buffer = new Uint8Array(leafHashesBytes(record.length) + storedLength(record)),
 ): Promise<boolean> {
@@ -111,7 +111,7 @@ export async function contentIsGood(
   return block?.id === id && equalBytes(block.leafHashes, stored.subarray(0, hashesBytes));
 }
 
-/** Serves record headers from larger reads. */
+/** Serves record headers and small records from larger reads. */
 class WindowReader {
   readonly #file: SegmentFile;
   readonly #size: number;
@@ -123,6 +123,13 @@ class WindowReader {
   constructor(file: SegmentFile, size: number) {
     this.#file = file;
     this.#size = size;
+  }
+
+  async read(into: Uint8Array, offset: number): Promise<number> {
+    const from = offset - this.#start;
+    if (from < 0 || from + into.length > this.#length) return await this.#file.read(into, offset);
+    into.set(this.#buffer.subarray(from, from + into.length));
+    return into.length;
   }
 
   async at(offset: number): Promise<Uint8Array> {
