@@ -32,7 +32,12 @@ function commitOf({ session, sequence }: NamespaceFixture, ops: Op[]): Command['
 }
 
 /** Applies a command with an empty cache. Each blocking read calls `read`, for its duration. */
-async function applyCold({ machine }: NamespaceFixture, body: Command['body'], read: () => number = () => 0) {
+async function applyCold(
+  { machine }: NamespaceFixture,
+  body: Command['body'],
+  read: () => number = () => 0,
+  computedMs = () => 0,
+) {
   const seen = { rounds: 0, turns: 0, blockedMs: 0, blockedMsMax: 0 };
   let turnMs = 0;
   const getSync = (key: Uint8Array): Uint8Array | undefined => {
@@ -49,7 +54,7 @@ async function applyCold({ machine }: NamespaceFixture, body: Command['body'], r
   const applied = { index: machine.index, term: 1, stateHash: NO_ROWS_HASH };
   const applier = new Applier({
     state: { view: machine.store, blocking: { getSync }, applied },
-    timers: { nowMs: () => seen.blockedMs, sleep },
+    timers: { nowMs: () => seen.blockedMs + computedMs(), sleep },
     gate: { levelMax: LEVEL_MAX },
     failpoint: () => seen.rounds++,
   } as unknown as ApplierComponents);
@@ -128,6 +133,20 @@ describe('A command on rows that are not cached', () => {
     assert.equal(slow.rounds, slow.turns + 1);
     assert.ok(slow.turns > 0 && slow.turns <= slow.blockedMs / BLOCKING_READS_MS_MAX, `${slow.turns} turns`);
     assert.deepEqual(slow.outcome, (await applyCold(fs, removal(fs))).outcome);
+  });
+
+  it('is not applied again and again if it computes for longer than it reads', async () => {
+    const { fs } = tree();
+    // The clock is read before and after each read, so every second step lies between two reads.
+    let looks = 0;
+    const { rounds, blockedMs } = await applyCold(
+      fs,
+      removal(fs),
+      () => 1,
+      () => 2 * Math.floor(++looks / 2),
+    );
+    assert.ok(blockedMs > 5 * BLOCKING_READS_MS_MAX);
+    assert.equal(rounds, 1);
   });
 
   it('does not take the error of a disk for its own refusal', async () => {
