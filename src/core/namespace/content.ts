@@ -233,33 +233,47 @@ export function extentsOf(rows: Rows, ino: number, chunks: readonly number[]): E
   return chunks.flatMap((chunk) => rows.read(chunkKey(ino, chunk), CHUNK)?.extents ?? []);
 }
 
+/** What a command may still delete. The last row may have more extents than are left. */
+export interface DropBudget {
+  chunks: number;
+  extents: number;
+}
+
+export const isSpent = ({ chunks, extents }: DropBudget): boolean => chunks <= 0 || extents <= 0;
+
+/** Chunk rows that are loaded together. Long ones may spend the budget, and have 700 KB each. */
+const DROP_LOAD_ROWS = 16;
+
 /**
- * Deletes up to `limit` chunk rows of a file. `left` is 0 if no row is left. Otherwise it is a
- * lower bound of the number of rows left, which have `allocatedBytes`.
+ * Deletes the first chunk rows of a file, and takes them from `budget`. The rows that are left have
+ * `allocatedBytes`.
  */
 export function dropChunks(
   rows: Rows,
   index: number,
   file: Attr,
-  limit: number,
-): { dropped: number; left: number; allocatedBytes: number } {
+  budget: DropBudget,
+): { hasMore: boolean; allocatedBytes: number } {
   const { ino, size } = file;
-  if (size === 0) return { dropped: 0, left: 0, allocatedBytes: file.allocatedBytes };
-  // Two more than `limit`: one to see whether rows are left, one because chunk 0 is listed even if
+  if (size === 0) return { hasMore: false, allocatedBytes: file.allocatedBytes };
+  // Two more than the budget: one to see whether rows are left, one because chunk 0 is listed even if
   // it does not exist.
-  const chunks = chunksBetween(rows, ino, 0, chunkOf(size - 1), limit + 2);
-  rows.require(chunks.map((chunk) => chunkKey(ino, chunk)));
-  const existing = chunks.filter((chunk) => rows.read(chunkKey(ino, chunk), CHUNK) !== undefined);
-  const edits = existing.slice(0, limit).map((chunk) => ({
-    index: chunk,
-    edit: (list: readonly Extent[], delta: ExtentDelta) =>
-      punch(list, chunk * CHUNK_SIZE_BYTES, (chunk + 1) * CHUNK_SIZE_BYTES, delta),
-  }));
-  return {
-    dropped: edits.length,
-    left: existing.length - edits.length,
-    allocatedBytes: editChunks(rows, index, file, edits).allocatedBytes,
-  };
+  const chunks = chunksBetween(rows, ino, 0, chunkOf(size - 1), budget.chunks + 2);
+  const keys = chunks.map((chunk) => chunkKey(ino, chunk));
+  const edits: ChunkEdit[] = [];
+  let hasMore = false;
+  for (const [at, chunk] of chunks.entries()) {
+    if (at % DROP_LOAD_ROWS === 0) rows.require(keys.slice(at, at + DROP_LOAD_ROWS));
+    const row = rows.read(keys[at]!, CHUNK);
+    if (row === undefined) continue;
+    hasMore = isSpent(budget);
+    if (hasMore) break;
+    budget.chunks--;
+    budget.extents -= row.extents.length;
+    const from = chunk * CHUNK_SIZE_BYTES;
+    edits.push({ index: chunk, edit: (list, delta) => punch(list, from, from + CHUNK_SIZE_BYTES, delta) });
+  }
+  return { hasMore, allocatedBytes: editChunks(rows, index, file, edits).allocatedBytes };
 }
 
 /** Changed chunk rows get the version that the inode is about to get. */

@@ -55,6 +55,8 @@ export const LEVEL = {
   changeMarks: 7,
   /** The same level: the clients are spread over many rows, so a cluster can have more of them. */
   shelves: 7,
+  /** The same level: a command that deletes orphans is limited in extents too. */
+  reapedExtents: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -57,7 +57,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'expireSessions':
       return [HISTORY_KEY, ...body.value.sessions.map(sessionKey)];
     case 'reapOrphans':
-      return [COUNTERS_KEY, HISTORY_KEY, ...body.value.inos.flatMap(orphanKeys)];
+      return [CLUSTER_KEY, COUNTERS_KEY, HISTORY_KEY, ...body.value.inos.flatMap(orphanKeys)];
     case 'registerBlockNode':
       return body.value.node === undefined ? [] : [blockNodeKey(body.value.node.id)];
     case 'initCluster':

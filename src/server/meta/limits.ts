@@ -101,6 +101,8 @@ export const ORPHAN_QUERIES_MAX = 256;
 /** Inodes, and their chunk rows, that one ReapOrphans command deletes. This bounds its time. */
 export const ORPHANS_PER_REAP_MAX = 128;
 export const ORPHAN_CHUNKS_PER_REAP_MAX = 128;
+/** Each extent may change three rows. These are as many as the chunks have in whole blocks. */
+export const ORPHAN_EXTENTS_PER_REAP_MAX = 2_048;
 /** ReapOrphans commands in flight. They leave room for commits. */
 export const ORPHAN_REAPS_IN_FLIGHT_MAX = 2;
 /** Unless it is urgent, the reaper pauses so many times as long as its last command took. */

@@ -151,7 +151,8 @@ export class RowsRun {
 
   #reap(): void {
     const inos = this.#inodes().flatMap(({ ino, nlink }) => (nlink === 0 ? [ino] : []));
-    this.#apply({ $case: 'reapOrphans', value: { inos, chunksMax: 1 + this.#random.below(3) } });
+    const chunksMax = 1 + this.#random.below(3);
+    this.#apply({ $case: 'reapOrphans', value: { inos, chunksMax, extentsMax: 4 - chunksMax } });
   }
 
   #directory(): number {

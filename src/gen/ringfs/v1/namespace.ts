@@ -1021,6 +1021,8 @@ export interface ExpireSessions {
 export interface ReapOrphans {
   inos: number[];
   chunksMax: number;
+  /** From level 7 on, it begins no further row once it has deleted so many extents. Below, it is ignored. */
+  extentsMax?: number | undefined;
 }
 
 /** A copy of a block on a block node. */
@@ -8885,7 +8887,7 @@ export const ExpireSessions: MessageFns<ExpireSessions> = {
 };
 
 function createBaseReapOrphans(): ReapOrphans {
-  return { inos: [], chunksMax: 0 };
+  return { inos: [], chunksMax: 0, extentsMax: undefined };
 }
 
 export const ReapOrphans: MessageFns<ReapOrphans> = {
@@ -8899,6 +8901,9 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
     }
     if (message.chunksMax !== 0) {
       writer.uint32(16).uint32(message.chunksMax);
+    }
+    if (message.extentsMax !== undefined) {
+      writer.uint32(24).uint32(message.extentsMax);
     }
     return writer;
   },
@@ -8940,6 +8945,14 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
             }
 
             message.chunksMax = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.extentsMax = reader.uint32();
             continue;
           }
         }

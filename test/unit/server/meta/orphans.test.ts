@@ -222,7 +222,10 @@ describe('unlinked inodes', () => {
     const reaps = fixture.replica.proposed.slice(before).map((command) => command.body);
     assert.deepEqual(
       reaps,
-      Array.from({ length: 2 }, () => ({ $case: 'reapOrphans', value: { inos: [ino], chunksMax: 128 } })),
+      Array.from({ length: 2 }, () => ({
+        $case: 'reapOrphans',
+        value: { inos: [ino], chunksMax: 128, extentsMax: 2_048 },
+      })),
     );
     assert.deepEqual(await orphans(fixture), []);
   });

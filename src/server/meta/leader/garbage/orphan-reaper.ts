@@ -4,6 +4,7 @@ import { Chore, type ChoreComponents } from '../../../../ports/chore.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_CHUNKS_PER_REAP_MAX,
+  ORPHAN_EXTENTS_PER_REAP_MAX,
   ORPHAN_PAUSE_FACTOR,
   ORPHAN_REAPS_IN_FLIGHT_MAX,
   ORPHAN_ROUND_INTERVAL_MS,
@@ -222,7 +223,11 @@ export class OrphanReaper extends Chore {
     while (left.length > 0) {
       const { outcome } = await proposeCommand(this.#c.replica, {
         $case: 'reapOrphans',
-        value: { inos: [...left], chunksMax: ORPHAN_CHUNKS_PER_REAP_MAX },
+        value: {
+          inos: [...left],
+          chunksMax: ORPHAN_CHUNKS_PER_REAP_MAX,
+          extentsMax: ORPHAN_EXTENTS_PER_REAP_MAX,
+        },
       });
       if (this.#c.signal.aborted) return;
       const { reaped = [], value } = outcome;

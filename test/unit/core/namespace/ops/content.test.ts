@@ -241,6 +241,35 @@ test('several orphans are reaped by one command, up to its limit of chunks', () 
   assert.deepEqual(reap(3), [0, []]);
 });
 
+for (const [level, expected] of [
+  [LEVEL.reapedExtents, [3, 2, 1, 1, 0]],
+  [LEVEL.reapedExtents - 1, [0]],
+] as const) {
+  test(`at level ${level}, fragmented orphans take ${expected.length} commands with a limit of extents`, () => {
+    const fs = new NamespaceFixture({}, undefined, rowsVersionOf(level));
+    const inos = ['a', 'b', 'c'].map((name, i) => {
+      const f = fs.ino(mkfile(1, name));
+      for (const chunk of [0, 1, 2]) {
+        const offsets = Array.from({ length: 10 }, (_, n) => chunk * CHUNK_SIZE_BYTES + 20 * n);
+        fs.ok(
+          write(
+            f,
+            offsets.map((offset) => block(offset, 10, i)),
+          ),
+        );
+      }
+      fs.ok(unlink(1, name));
+      return f;
+    });
+    const body = { $case: 'reapOrphans', value: { inos, chunksMax: 128, extentsMax: 15 } } as const;
+    assert.deepEqual(
+      expected.map(() => fs.machine.apply({ body }).value),
+      expected,
+    );
+    assert.equal(rowsOf(fs, TABLE.chunk) + rowsOf(fs, TABLE.orphan), 0);
+  });
+}
+
 test('an open, unlinked file can be written, and is reaped in limited steps', () => {
   const fs = new NamespaceFixture();
   const f = fs.ino(mkfile(1, 'f'));
