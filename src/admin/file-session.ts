@@ -97,6 +97,13 @@ async function withoutMajority(addresses: readonly string[]): Promise<CliError> 
   const { statuses, failures } = await askServers(addresses);
   if (statuses.length === 0) return noServersError(addresses, failures);
   const members = membersKnownTo(statuses);
+  const { id, health, healthDetail } = statuses[0]!;
+  if (members.length === 0) {
+    return new CliError(
+      printable(`${id} is ${health}, and knows no other server${healthDetail && `: ${healthDetail}`}`),
+      'name more servers: --servers HOST:PORT[,HOST:PORT...]',
+    );
+  }
   const all = await askServers(members);
   if (leaderAmong(all.statuses) !== undefined) {
     return new CliError(

@@ -117,18 +117,23 @@ function nodeRisks(seen: Seen): readonly Finding[] {
 
 /** A registered node whose copies cannot be read. */
 function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): readonly Finding[] {
-  const ring = servers.find((each) => each.id === id)?.ring ?? undefined;
+  const server = servers.find((each) => each.id === id);
+  const ring = server?.ring ?? undefined;
+  const what = `the copies on block node ${id} are out of reach`;
+  if (server?.health === 'starting') return [warning(what, 'wait for the end of its start')];
   if (ring?.joined === true) return [];
   if (ring !== undefined) return [warning(`${id} has not joined the ring`, 'if that lasts, see its log')];
   const isMember = servers.some(
     ({ raft }) => raft?.role === 'leader' && raft.peers.some((peer) => peer.id === id),
   );
   const advice = `start it with the role block; if it is lost for good: ringfs ${isMember ? 'cluster' : 'node'} remove ${id}`;
-  return [warning(`the copies on block node ${id} are out of reach`, advice)];
+  return [warning(what, advice)];
 }
 
 function copyAdvice({ servers, faults = [] }: Seen, all: boolean): string {
   const allRun = servers.every(({ health }) => health !== 'down');
+  if (allRun && servers.some(({ health }) => health === 'starting'))
+    return 'wait for the servers that are starting';
   if (allRun && servers.some(({ ring }) => ring?.readOnly === true)) {
     return 'free space, or add a block node: a full node takes no copies';
   }

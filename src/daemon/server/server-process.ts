@@ -53,6 +53,9 @@ import { SupervisedMeta } from './supervised-meta.ts';
 /** The event loop's delay is the lateness of a timer with the interval of Raft's heartbeats. */
 const LOOP_PROBE_MS = RAFT_HEARTBEAT_TICKS * RAFT_TICK_MS;
 
+/** Until then, clients are better off with a refused connection than with a server that cannot serve. */
+const SILENT_START_MS_MAX = 2_000;
+
 const requestCounts = (role: 'meta' | 'block', requests: readonly RequestSnapshot[] = []): RequestCount[] =>
   requests.map(({ kind, latency }) => ({
     role,
@@ -191,6 +194,7 @@ export class ServerProcess implements MetricsSource {
     }
     if (roles.includes('block')) {
       this.#block = await BlockRole.open(components, this.#options, (...bytes) => this.#rebuilt(...bytes));
+      this.#rebuild = undefined;
     }
     if (this.#supervised !== undefined) {
       this.#grpc.addMeta(this.#supervised.accept);
@@ -216,12 +220,12 @@ export class ServerProcess implements MetricsSource {
     );
   }
 
-  /** A start that rebuilds the block index listens at once, so that `ringfs status` can tell. */
+  /** A start that is busy with the block index listens early, so that `ringfs status` can tell. */
   #rebuilt(doneBytes: number, totalBytes: number): void {
     this.#rebuild ??= new JobProgress(this.#timers, totalBytes, doneBytes);
     this.#rebuild.doneBytes = doneBytes;
     // The start reports a failure when it listens itself.
-    this.#listen().catch(() => undefined);
+    if (this.#timers.nowMs() - this.#startedMs >= SILENT_START_MS_MAX) this.#listen().catch(() => undefined);
   }
 
   #listen(): Promise<void> {

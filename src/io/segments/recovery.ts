@@ -31,7 +31,7 @@ export interface RecoveredStore {
 export interface RecoveryControl {
   /** Ends the recovery with its reason. The next recovery goes on with a rebuild that has begun. */
   readonly signal?: AbortSignal;
-  /** Gets the progress of a rebuild, in bytes of the segments. */
+  /** Gets the progress, in bytes of the segments. */
   readonly onRebuilt?: (doneBytes: number, totalBytes: number) => void;
 }
 
@@ -152,6 +152,7 @@ function replayOf({ index, signal, onRebuilt }: RecoveryComponents, plan: Plan):
   const bytesBefore = new Map<number, number>();
   let totalBytes = 0;
   for (const [segment, size] of sizes) {
+    if (!isRebuild && segment < plan.start!.position.segment) continue;
     bytesBefore.set(segment, totalBytes);
     totalBytes += size;
   }
@@ -160,6 +161,7 @@ function replayOf({ index, signal, onRebuilt }: RecoveryComponents, plan: Plan):
     isExact: isRebuild,
     store: async (changes, position) => {
       signal?.throwIfAborted();
+      onRebuilt?.(bytesBefore.get(position.segment)! + position.offset, totalBytes);
       if (!isRebuild) return await index.apply(changes);
       const counters = { blocks: replay.blocks, storedBytes: replay.storedBytes };
       // Only the end of a recovery confirms a bad sector, so the next one must read it again.
@@ -167,7 +169,6 @@ function replayOf({ index, signal, onRebuilt }: RecoveryComponents, plan: Plan):
         changes,
         badSectors.isEmpty ? { storeId, position, counters, segments: sizes.size } : 'none',
       );
-      onRebuilt?.(bytesBefore.get(position.segment)! + position.offset, totalBytes);
     },
   });
   return replay;

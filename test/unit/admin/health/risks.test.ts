@@ -97,6 +97,20 @@ describe('the risks of a cluster', () => {
     );
   });
 
+  it('advise waiting for a server that is starting, and not its removal', () => {
+    const all = seen({ voters: 3, down: ['s3'], block: { blocks: 7 } });
+    const servers = all.servers.map((server) =>
+      server.id === 's3' ? { ...server, health: 'starting' as const } : server,
+    );
+    const lines = risksOf({ ...all, servers })
+      .map(lineOf)
+      .join('\n');
+    assert.match(
+      lines,
+      /s3 are out of reach.*wait for the end of its start\n7 blocks lack.*wait for the servers/,
+    );
+  });
+
   const repair = { ...RepairProgress.decode(NONE), unsettled: true };
   const weak: readonly (readonly [Layout, RegExp, number])[] = [
     [{ voters: 3, s2: { lagMs: 4_000 } }, /s2 is 1 entry behind.*\none more failure/, 0],
