@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,6 +15,7 @@ import { freePorts } from '../support/processes/free-ports.ts';
 import {
   environment,
   RINGFS_MAIN,
+  RINGFS_SCRIPT,
   ringfs,
   sha256,
   TestCluster,
@@ -277,6 +278,11 @@ describe('a gateway with wrong arguments', () => {
       's1=127.0.0.1:1',
     ];
     refused(2, /--http-listen is for the role gateway\n.*--roles/, ...member, '--http-listen', 'h:1');
+    refused(2, /--servers is for the role gateway/, ...member, '--servers', 'h:1', '--http-listen', 'h:1');
+    // The variable of a shell is no reason for a refusal.
+    const env = { ...process.env, RINGFS_SERVERS: 'h:1' };
+    const { stderr } = spawnSync(RINGFS_SCRIPT, ['server', ...member, '--http-listen', 'h:1'], { env });
+    assert.match(String(stderr), /--http-listen is for the role gateway/);
   });
 
   it('names a port that is in use', async () => {

@@ -27,7 +27,11 @@ export function addServer(root: Command, version: string): void {
     .description('run one server until it is interrupted')
     .addHelpText('after', SERVER_HELP)
     .action(async (_flags, command) => {
-      const settings = settingsOf(SERVER_SETTINGS, command);
+      const given = settingsOf(SERVER_SETTINGS, command);
+      // A shell exports RINGFS_SERVERS for its commands. Of all roles, only a gateway uses it.
+      const isForCommands =
+        command.getOptionValueSource('servers') === 'env' && !given.roles.includes('gateway');
+      const settings = isForCommands ? { ...given, servers: undefined } : given;
       const stopped = stopSignal();
       await (await import('../../daemon/server/run-server.ts')).runServer(settings, version, stopped);
     });
