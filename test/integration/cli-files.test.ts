@@ -22,7 +22,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { useCommandThread } from '../support/processes/command-thread.ts';
-import { type Finished, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
+import { type Finished, RINGFS_SCRIPT, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 const AT_TERMINAL = fileURLToPath(new URL('../support/processes/at-terminal.js', import.meta.url));
 
@@ -254,6 +254,11 @@ describe('the commands for files', () => {
     const link = path.join(local, 'target-descriptor');
     symlinkSync('/proc/self/fd/999', link);
     fails(/the target is no regular file/, 'get', '/f', link);
+  });
+
+  it('count what they store from standard input', () => {
+    const args = ['put', '-', '/stdin', '--data', cluster.data];
+    assert.match(execFileSync(RINGFS_SCRIPT, args, { input: 'hello', encoding: 'utf8' }), /^1 file, 5 B/);
   });
 
   it('fail if the only source is a pipe, which is not copied', () => {

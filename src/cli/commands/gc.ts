@@ -28,7 +28,7 @@ const LOOK_TIMEOUT_MS = 30_000;
 /** After a failure, the command waits this long for a leader. */
 const ELECTION_MS_MAX = 15_000;
 
-const PAST = 'To delete the history, run: ringfs gc --history 0';
+const PAST = ' To delete the history, run: ringfs gc --history 0';
 const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
 wrong, restore the right one. To delete these blocks, run: ringfs gc --release`;
 
@@ -51,7 +51,9 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     ...clusterTable(cluster),
     ...nodeTable(nodes),
     ...deletionLines(flags, cluster),
-    ...(heldBytes > 0 ? [`History and snapshots keep ${formatBytes(heldBytes)} more. ${PAST}`] : []),
+    ...(heldBytes > 0
+      ? [`History and snapshots keep ${formatBytes(heldBytes)} more.${flags.history === 0 ? '' : PAST}`]
+      : []),
     ...(cluster.held === true ? HELD.split('\n') : []),
   ]);
 }
@@ -159,7 +161,8 @@ function deletionLines(flags: GcFlags, { history, inGraceBytes }: GarbageOfClust
     lines.push(`${didOrWould(flags, 'deleted', 'delete')} ${part}, of all directories`, historyLine(history));
   }
   if (flags.dryRun !== true) return lines;
-  const waiting = `${formatBytes(inGraceBytes)} of deleted data`;
+  const more = flags.history === undefined ? '' : ', and of what only that history keeps';
+  const waiting = `${formatBytes(inGraceBytes)} of deleted data${more}`;
   if (flags.now === true || flags.erase === true) lines.push(`would end the grace period of ${waiting}`);
   if (flags.olderThan !== undefined) {
     lines.push(

@@ -139,7 +139,7 @@ export function addNode(root: Command) {
     .option('--no-wait', 'return at once')
     .option('--force', 'even if fewer nodes are left than there are copies, or the node does not answer');
   drain.action(lazily(() => import('../commands/node.ts'), 'runNodeDrain'));
-  const remove = add('remove')
+  const remove = add('remove', 'give up when the check of the blocks has not moved for this time')
     .description('remove a node that was drained, or is lost for good')
     .argument('<id>', 'block node', parseServerId)
     .option('--force', 'even if blocks are lost or lose copies')

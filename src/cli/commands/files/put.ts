@@ -52,7 +52,7 @@ export async function runPut(first: string, paths: readonly string[], flags: Tra
     );
     using transfer = new Transfer(flags);
     for (const { from, to } of errands) {
-      if (from === '-') await atPath(to, files.write(to, process.stdin));
+      if (from === '-') await transfer.stream(process.stdin, (parts) => atPath(to, files.write(to, parts)));
       else await transfer.copy({ from, to }, new Upload(session, from, to));
     }
     transfer.report();

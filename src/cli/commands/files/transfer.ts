@@ -60,6 +60,16 @@ export class Transfer {
     this.#sums = add(before, sums);
   }
 
+  /** Counts a file that `write` stores from a stream. */
+  async stream(
+    content: AsyncIterable<Uint8Array>,
+    write: (content: AsyncIterable<Uint8Array>) => Promise<unknown>,
+  ): Promise<void> {
+    let bytes = 0;
+    await write(counted(content, (count) => (bytes += count)));
+    this.#sums = add(this.#sums, { ...NO_SUMS, files: 1, bytes });
+  }
+
   #tellFailure(path: string, reason: string): void {
     this.#bar.end();
     warn(printable(`${path}: ${reason}`));
@@ -105,10 +115,10 @@ export class Transfer {
 export const sameTime = (aMs: number, bMs: number): boolean => Math.abs(aMs - bMs) < 1;
 
 /** The same content. `onBytes` gets the size of each part of data after it was consumed. */
-export async function* counted(
-  content: AsyncIterable<Part>,
+export async function* counted<P extends Part>(
+  content: AsyncIterable<P>,
   onBytes: (count: number) => void,
-): AsyncGenerator<Part, void> {
+): AsyncGenerator<P, void> {
   for await (const piece of content) {
     yield piece;
     if (!(piece instanceof Hole)) onBytes(piece.length);
