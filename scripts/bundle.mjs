@@ -30,11 +30,15 @@ const common = {
   plugins: [usedCodecsOnly],
 };
 
-// Few commands need the AWS SDK, and each start reads the whole program.
-const awsSdkApart = {
-  name: 'aws-sdk-apart',
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /\/aws-sdk\.ts$/ }, () => ({ path: './aws-sdk.cjs', external: true })),
+// Few processes need the AWS SDK or mail, and each start reads the whole program.
+const APART = { 'aws-sdk': 'src/io/objects/aws-sdk.ts', 'send-mail': 'src/io/notify/send-mail.ts' };
+const largeModulesApart = {
+  name: 'large-modules-apart',
+  setup: ({ onResolve }) => {
+    for (const name of Object.keys(APART)) {
+      onResolve({ filter: new RegExp(`/${name}\\.ts$`) }, () => ({ path: `./${name}.cjs`, external: true }));
+    }
+  },
 };
 
 await build({
@@ -52,7 +56,7 @@ await build({
   minifyWhitespace: true,
   lineLimit: 120,
   legalComments: 'linked',
-  plugins: [...common.plugins, awsSdkApart],
+  plugins: [...common.plugins, largeModulesApart],
 });
 const program = readFileSync(`${stage}/program.cjs`);
 // The object `z` or `z.core` brings all of zod with its translations, which each command would load.
@@ -65,8 +69,9 @@ if (!isAscii(program)) {
 }
 await build({
   ...common,
-  entryPoints: ['src/io/objects/aws-sdk.ts'],
-  outfile: `${stage}/aws-sdk.cjs`,
+  entryPoints: APART,
+  outdir: stage,
+  outExtension: { '.js': '.cjs' },
   format: 'cjs',
   sourcemap: false,
   legalComments: 'linked',

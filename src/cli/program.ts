@@ -10,6 +10,7 @@ import { OutputClosedError } from '../text/output.ts';
 import { guardTerminal, printableLines } from '../text/terminal-text.ts';
 import { addClient, addInvite, addKey, addLink } from './definitions/access.ts';
 import { addCluster, addNode, addStatus } from './definitions/administration.ts';
+import { addAlert } from './definitions/alerts.ts';
 import { addBackup } from './definitions/backup.ts';
 import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './definitions/cluster-options.ts';
 import { addCompletion, addDiagnosis, addInspection, addVersion } from './definitions/diagnosis.ts';
@@ -55,7 +56,17 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'The past:': ['history', 'diff', 'undelete', 'restore', 'clone', 'snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
   'Containers:': ['volume', 'csi'],
-  'Watch and diagnose:': ['status', 'top', 'usage', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
+  'Watch and diagnose:': [
+    'status',
+    'alert',
+    'top',
+    'usage',
+    'doctor',
+    'bench',
+    'sessions',
+    'profile',
+    'debug',
+  ],
   'Run a cluster:': ['server', 'invite', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'link', 'quota'],
   'Against disasters:': ['backup', 'mirror'],
   'Maintain and repair:': ['evict', 'gc', 'fsck', 'meta', 'migrate'],
@@ -99,6 +110,7 @@ export function program(): Command {
   addStatus(root);
   addDiagnosis(root);
   addInspection(root);
+  addAlert(root);
   addCluster(root);
   addNode(root);
   addDisk(root);

@@ -31,3 +31,14 @@ export const GROUPS_INTERVAL_MS = 10_000;
 export const GROUPS_PEOPLE_PER_ROUND_MAX = 1_000;
 /** Interval of looks at the certificate files. */
 export const HTTP_CERTIFICATE_CHECK_MS = 5_000;
+
+// Alerts ------------------------------------------------------------------------------------------
+/** A restart of a server takes less, and needs no message. */
+export const ALERT_DELAY_SECONDS_DEFAULT = 60;
+/** The leader asks all servers for their status this often, and more often with a short delay. */
+export const ALERT_ROUND_MS_MAX = 15_000;
+export const ALERT_LOOKS_PER_DELAY = 4;
+/** For each step of a mail server, and for a whole request of a webhook. */
+export const ALERT_SEND_TIMEOUT_MS = 15_000;
+/** Pause after a message that has failed, and after a heartbeat. */
+export const ALERT_SEND_INTERVAL_MS = 60_000;

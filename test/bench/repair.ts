@@ -10,7 +10,15 @@
  */
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { createReadStream, createWriteStream, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import {
+  createReadStream,
+  createWriteStream,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -89,7 +97,7 @@ async function measure(blockBytes: number): Promise<void> {
   }
 
   try {
-    execFileSync(RINGFS_SCRIPT, ['key', 'new', key], { stdio: 'ignore' });
+    writeFileSync(key, execFileSync(RINGFS_SCRIPT, ['key', 'new']), { mode: 0o600 });
     await Promise.all([start('s1', 'meta,block'), start('s2', 'block')]);
     await using files = await connect({ servers: group.addresses(), keyFile: key });
     const numbers = Array.from({ length: totalBytes / blockBytes }, (_, at) => at);

@@ -128,6 +128,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   revokeOwnKey: ['c', 'Admin/RevokeOwnKey', []],
   manageInvitations: ['a', 'Admin/ManageInvitations', []],
   keepVoters: ['a', 'Admin/KeepVoters', []],
+  manageAlerts: ['a', 'Admin/ManageAlerts', []],
   evict: ['a', 'Admin/Evict', []],
   listSessions: ['sca', 'Admin/ListSessions', []],
   garbage: ['a', 'Admin/Garbage', []],
@@ -209,6 +210,7 @@ before(async () => {
     invitations: reached,
     redeem: reached,
     keepVoters: reached,
+    alerts: reached,
     evict: reached,
     bootstrap: reached,
   };

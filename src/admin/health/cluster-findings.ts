@@ -7,9 +7,7 @@ import { hasOnlyFaults } from './faults.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 import { progressText } from './job-lines.ts';
 import { noticesOf } from './notices.ts';
-
-/** Below this part of a disk, a node soon accepts no blocks any more. */
-const FREE_RATIO_MIN = 0.1;
+import { isNearlyFull } from './upkeep.ts';
 
 export const NO_LEADER = failure(
   'there is no leader: files cannot be used',
@@ -31,7 +29,9 @@ export function clusterFindings(
     leader === null ? NO_LEADER : ok(`the leader is ${leader}`),
     versionFinding(answering, version),
     ...risks,
-    ...(risks.length === 0 && leader !== null ? [ok('no block is known to lack a copy')] : []),
+    ...(risks.every(({ isUpkeep }) => isUpkeep) && leader !== null
+      ? [ok('no block is known to lack a copy')]
+      : []),
     ...damageFindings(answering),
     ...noticesOf(answering),
     ...answering.flatMap(spaceFinding),
@@ -86,13 +86,14 @@ function damageFindings(servers: readonly ServerReport[]): readonly Finding[] {
     : [failure(`${numbered(bad, 'copy is', 'copies are')} damaged`, 'run: ringfs fsck --repair')];
 }
 
+/** Nothing for a node that is nearly full, which is a risk. */
 export function spaceFinding({ id, ring }: ServerReport): readonly Finding[] {
   if (ring === null) return [];
   const { availableBytes, capacityBytes, readOnly } = ring;
   const what = `${id} has ${formatBytes(availableBytes)} of ${formatBytes(capacityBytes)} free`;
   const advice = 'free space on its disk, or add a block node';
   if (readOnly) return [failure(`${id} is full and accepts no blocks`, advice)];
-  return [availableBytes < capacityBytes * FREE_RATIO_MIN ? warning(what, advice) : ok(what)];
+  return isNearlyFull(ring) ? [] : [ok(what)];
 }
 
 /** `who` is a server or a mount. Those of earlier releases have no budget. */

@@ -3,10 +3,11 @@ import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
 import { type Fault, faultFinding, faultsOf, frameRisks, metadataFaults, withFaults } from './faults.ts';
-import { type Finding, failure, warning } from './finding.ts';
+import { about, type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
 import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
+import { upkeepRisks } from './upkeep.ts';
 
 export type { ServerReport };
 
@@ -100,6 +101,7 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     ...risksOf(seen),
     ...registryRisks(lead),
     ...(await contentRisks(answers, lead)),
+    ...upkeepRisks(servers, lead.report),
   ];
   const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
   return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
@@ -136,7 +138,7 @@ async function contentRisks(answers: readonly Answer[], lead: Answer): Promise<r
   const missing = Math.min(outsideTiers(lead), outsideTiers(await ask(lead.report))) - heldNow;
   if (missing <= 0) return [];
   const what = `at least ${formatBytes(missing)} of content is on no block node and in no tier`;
-  return [failure(what, 'find the files with: ringfs fsck --fast')];
+  return [about('content', failure(what, 'find the files with: ringfs fsck --fast'))];
 }
 
 /** Without the registry, a block node may be down unnoticed. */

@@ -1,6 +1,6 @@
 import { DiskUse, type HealthFinding } from '../../gen/ringfs/v1/health.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type Finding, warning } from './finding.ts';
+import { about, type Finding, warning } from './finding.ts';
 import type { ServerReport } from './server-report.ts';
 
 /** The words for what the leader's model of health has found. */
@@ -78,7 +78,8 @@ export function faultFinding(fault: Fault): Finding {
   const { server, detail, ageMs, actions } = fault;
   const what = `the ${partOf(fault)} of ${server} ${kindOf(fault)} (found ${ageText(ageMs)} ago: ${detail})`;
   const done = actions.map((action) => ACTIONS.get(action) ?? action);
-  return warning(printable([what, ...done].join('; ')), adviceOf(fault));
+  const topic = `${server} ${fault.part} ${fault.kind}`;
+  return about(topic, warning(printable([what, ...done].join('; ')), adviceOf(fault)));
 }
 
 const wordsOf = (faults: readonly Fault[]): string =>

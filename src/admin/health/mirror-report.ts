@@ -3,7 +3,7 @@ import type { MirrorStatus } from '../../gen/ringfs/v1/admin.ts';
 import { type MirrorPeer, MirrorRole } from '../../gen/ringfs/v1/mirror.ts';
 import { numbered } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type Finding, failure, warning } from './finding.ts';
+import { about, type Finding, failure, warning } from './finding.ts';
 
 /** A mirror is late if its lag is this much more than two of its periods. */
 const LATE_SECONDS = 60;
@@ -88,9 +88,11 @@ export function mirrorRisks({ role, source, standbys, damaged = [] }: MirrorRepo
       return failure(what, 'stop the writes here: ringfs mirror freeze');
     }
     const advice = `${CHECK}; if the standby is gone: ringfs mirror forget ${peer.name}`;
-    return peer.late && !peer.promoted ? warning(`the standby ${peer.name} is ${lagText(peer)}`, advice) : [];
+    return peer.late && !peer.promoted
+      ? about(`standby ${peer.name}`, warning(`the standby ${peer.name} is ${lagText(peer)}`, advice))
+      : [];
   });
-  if (damaged.length > 0) risks.push(damageFinding(damaged));
+  if (damaged.length > 0) risks.push(about('source', damageFinding(damaged)));
   if (role === 'frozen') {
     risks.push(
       warning(
@@ -100,6 +102,7 @@ export function mirrorRisks({ role, source, standbys, damaged = [] }: MirrorRepo
     );
   } else if (role === 'promoting') {
     risks.push(warning('a promotion has not ended', 'run again: ringfs mirror promote'));
-  } else if (source?.late === true) risks.push(warning(`this standby is ${lagText(source)}`, CHECK));
+  } else if (source?.late === true)
+    risks.push(about('standby', warning(`this standby is ${lagText(source)}`, CHECK)));
   return risks;
 }

@@ -1,6 +1,6 @@
 import { numbered } from '../../text/output.ts';
 import type { Fault } from './faults.ts';
-import { type Finding, warning } from './finding.ts';
+import { about, type Finding, warning } from './finding.ts';
 import { mirrorRisks } from './mirror-report.ts';
 import { lackingCopies, unsettledNodes } from './ring-state.ts';
 import {
@@ -29,7 +29,13 @@ export interface Seen {
 export function risksOf(seen: Seen): readonly Finding[] {
   const ofTiers = tierRisks(seen.leader.tiers ?? [], tierWorkOf(seen.servers));
   const ofMirror = seen.leader.mirror === undefined ? [] : mirrorRisks(seen.leader.mirror);
-  return [...memberRisks(seen), ...nodeRisks(seen), ...copyRisks(seen), ...ofTiers, ...ofMirror];
+  return [
+    ...memberRisks(seen),
+    ...nodeRisks(seen),
+    ...copyRisks(seen).map((risk) => about('copies', risk)),
+    ...ofTiers,
+    ...ofMirror,
+  ];
 }
 
 const isDown = ({ servers }: Seen, id: string): boolean =>
@@ -68,7 +74,9 @@ function memberRisks(seen: Seen): readonly Finding[] {
       hasFault(seen, peer.id) ||
       hasOwnFault(seen.leader);
     const problem = isExplained ? undefined : followerProblem(raft, peer);
-    return problem === undefined ? [] : [warning(`${peer.id} ${problem}`, 'if that lasts, see its log')];
+    return problem === undefined
+      ? []
+      : [about(`${peer.id} lags`, warning(`${peer.id} ${problem}`, 'if that lasts, see its log'))];
   });
   const voters = raft.voters.length;
   if (voters > 2 && mayFailOf(seen) === 0) {

@@ -26,7 +26,7 @@ type OfProcess = 'version' | 'uptimeMs' | 'rssBytes' | 'memory' | 'eventLoopP99M
 type OfReplica = 'content' | 'votersGoal' | 'metadataRepair';
 
 /** Only of the leader, and `history` not for the key of a client. */
-type OfLeader = 'clients' | 'history' | 'grace' | 'suspendedClients' | 'findings';
+type OfLeader = 'clients' | 'history' | 'grace' | 'suspendedClients' | 'findings' | 'alerts' | 'nowMs';
 
 export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfReplica | OfLeader>> {
   readonly id: string;
@@ -137,6 +137,8 @@ export function reportOf(status: ServerStatus): ServerReport {
     ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     ...(status.lastBackups && { lastBackups: status.lastBackups.backups }),
     ...(status.jobs.length > 0 && { jobs: status.jobs }),
+    alerts: status.alerts,
+    nowMs: status.nowMs,
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,

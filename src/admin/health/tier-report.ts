@@ -4,7 +4,7 @@ import type { TierStatus } from '../../gen/ringfs/v1/admin.ts';
 import { TierMode, type TierWork } from '../../gen/ringfs/v1/tiers.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import { formatDuration } from '../../text/values.ts';
-import { type Finding, failure, warning } from './finding.ts';
+import { about, type Finding, failure, warning } from './finding.ts';
 
 /** A tier, as `ringfs status`, `ringfs tier list` and the page show it. */
 export interface TierReport {
@@ -88,7 +88,12 @@ export function tierRisks(tiers: readonly TierReport[], works: readonly Work[]):
     const found =
       refusal === null
         ? []
-        : [warning(`the tier ${name} takes no blocks: ${refusal}`, 'start or add block nodes')];
+        : [
+            about(
+              `tier ${name}`,
+              warning(`the tier ${name} takes no blocks: ${refusal}`, 'start or add block nodes'),
+            ),
+          ];
     if (margin === null || absentNodes.length === 0) return found;
     const what = `the fragments of ${name} on ${absentNodes.join(', ')} are out of reach`;
     const advice = 'start these nodes, or wait for the rebuild, which needs spare nodes';
@@ -104,25 +109,34 @@ export function tierRisks(tiers: readonly TierReport[], works: readonly Work[]):
   const lost = Math.max(0, ...works.map((work) => work.lost));
   if (crowded > 0) {
     risks.push(
-      warning(
-        `${numbered(crowded, 'block has', 'blocks have')} too many fragments in one failure domain`,
-        'wait for the rebuild, or add a block node in another --domain',
+      about(
+        'crowded fragments',
+        warning(
+          `${numbered(crowded, 'block has', 'blocks have')} too many fragments in one failure domain`,
+          'wait for the rebuild, or add a block node in another --domain',
+        ),
       ),
     );
   }
   if (thin > 0) {
     risks.push(
-      warning(
-        `${numbered(thin, 'block lacks', 'blocks lack')} a fragment`,
-        'start the nodes that are down, or add one',
+      about(
+        'fragments',
+        warning(
+          `${numbered(thin, 'block lacks', 'blocks lack')} a fragment`,
+          'start the nodes that are down, or add one',
+        ),
       ),
     );
   }
   if (lost > 0) {
     risks.push(
-      failure(
-        `at least ${numbered(lost, 'block')} cannot be read in a tier`,
-        'find the files with: ringfs fsck',
+      about(
+        'lost forms',
+        failure(
+          `at least ${numbered(lost, 'block')} cannot be read in a tier`,
+          'find the files with: ringfs fsck',
+        ),
       ),
     );
   }

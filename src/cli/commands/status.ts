@@ -42,7 +42,13 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
     process.stdout.write(statusText(report));
   }
   requireAnswer(servers);
-  if (flags.check === true && health !== 'ok') throw new CliError(`the cluster is ${health}`);
+  const isReady =
+    health !== 'down' &&
+    servers.every((each) => each.health === 'ok') &&
+    report.risks.every(({ isUpkeep }) => isUpkeep);
+  if ((flags.check === true && health !== 'ok') || (flags.ready === true && !isReady)) {
+    throw new CliError(`the cluster is ${health}`);
+  }
 }
 
 export function statusText(report: ReportWithSpace): string {

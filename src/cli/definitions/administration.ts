@@ -29,6 +29,7 @@ export function addStatus(root: Command) {
     )
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
     .option('--check', 'exit status 1 unless the cluster is ok')
+    .option('--ready', 'the same, but short space, late backups and failing alerts do not count')
     .addOption(json());
   status.action(lazily(() => import('../commands/status.ts'), 'runStatus'));
   const gc = ofCluster(

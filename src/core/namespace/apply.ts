@@ -2,6 +2,7 @@ import { unreachable } from '../../base/assert.ts';
 import { plainBytes } from '../../base/bytes.ts';
 import { Command } from '../../gen/ringfs/v1/namespace.ts';
 import { noteReads } from './access-times.ts';
+import { changeAlerts } from './alerts.ts';
 import { applyBatch } from './batch.ts';
 import { registerBlockNode, setBlockNodeMode } from './block-nodes.ts';
 import { changeRights } from './change-rights.ts';
@@ -169,6 +170,8 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
       return removeTier(rows, index, body.value);
     case 'setMilestone':
       return setMilestone(rows, index, body.value);
+    case 'changeAlerts':
+      return changeAlerts(rows, index, body.value);
     case 'noteBackup':
       return noteBackup(rows, index, body.value);
     case 'tickTiers':

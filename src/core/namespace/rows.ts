@@ -1,4 +1,5 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
+import { Alerts } from '../../gen/ringfs/v1/alerts.ts';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { LastBackups } from '../../gen/ringfs/v1/last_backups.ts';
@@ -171,5 +172,6 @@ export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
 export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
 export const FORM: RowCodec<Form> = codec(Form);
 export const MIRROR: RowCodec<MirrorRow> = codec(MirrorRow);
+export const ALERTS: RowCodec<Alerts> = codec(Alerts);
 export const LAST_BACKUPS: RowCodec<LastBackups> = codec(LastBackups);
 export const DESCENT: RowCodec<Descent> = codec(Descent);

@@ -53,6 +53,7 @@ export type AdminCase =
   | 'revokeOwnKey'
   | 'manageInvitations'
   | 'keepVoters'
+  | 'manageAlerts'
   | 'listSessions'
   | 'evict'
   | 'garbage'
@@ -155,6 +156,7 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   revokeOwnKey: ['client'],
   manageInvitations: ADMINS,
   keepVoters: ADMINS,
+  manageAlerts: ADMINS,
   // A client is told only its own.
   listSessions: ALL,
   evict: ADMINS,

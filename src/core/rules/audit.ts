@@ -1,4 +1,6 @@
 import type {
+  AlertsReply,
+  AlertsRequest,
   BlockNodesReply,
   BlockNodesRequest,
   ChangeMembersReply,
@@ -34,6 +36,8 @@ export type AuditAction =
   | 'invite.redeem'
   | 'cluster.upgrade'
   | 'cluster.voters'
+  | 'alert.set'
+  | 'alert.remove'
   | 'session.evict'
   | 'member.add'
   | 'member.promote'
@@ -176,6 +180,7 @@ export function outcomeOf({
   | InvitationsReply
   | LinksReply
   | RedeemReply
+  | AlertsReply
   | DoneReply): Outcome | undefined {
   switch (result?.$case) {
     case 'refused': {
@@ -188,9 +193,18 @@ export function outcomeOf({
     case 'levels':
     case 'invitations':
     case 'links':
+    case 'state':
     case 'welcome':
       return { outcome: 'done' };
     default:
       return undefined;
   }
+}
+
+/** It has the names of the settings, whose values may be secrets. */
+export function alertDeed({ ask, dryRun }: AlertsRequest): Deed | undefined {
+  if (dryRun || ask === undefined || ask.$case === 'test') return undefined;
+  if (ask.$case === 'remove') return { action: 'alert.remove', target: ask.value };
+  const settings = Object.entries(ask.value).flatMap(([name, value]) => (value === undefined ? [] : name));
+  return { action: 'alert.set', details: { settings } };
 }

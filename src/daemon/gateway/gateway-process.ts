@@ -255,6 +255,7 @@ export class GatewayProcess implements MetricsSource {
       ...server,
       silentClients: undefined,
       lastBackups: undefined,
+      alerts: undefined,
       history: history && { ...history, retentions: history.retentions.map((r) => ({ ...r, path: '' })) },
     }));
     return await withFreeSpace({ ...report, servers });

@@ -1,8 +1,10 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
+import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { progressText } from '../../admin/health/job-lines.ts';
 import { deferred } from '../../base/async.ts';
+import { msOfInstant } from '../../base/instant.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
@@ -34,6 +36,9 @@ import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts'
 import { answerReadmit } from '../../server/meta/repair/readmit.ts';
 import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { Alerter } from '../alerts/alerter.ts';
+import { send } from '../alerts/channels.ts';
+import { manageAlerts } from '../alerts/manage-alerts.ts';
 import { GroupKeeper } from '../group-keeper.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { BlockRole } from './block-role.ts';
@@ -76,6 +81,7 @@ export class ServerProcess implements MetricsSource {
   readonly #disks: ServerDisks;
   readonly #ownHealth = new OwnHealth();
   readonly #monitor: HealthMonitor;
+  readonly #alerter: Alerter;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -107,6 +113,15 @@ export class ServerProcess implements MetricsSource {
         replica: () => watchedReplica(this.#meta),
       },
       { id: options.id, clusterId: options.clusterId },
+    );
+    this.#alerter = new Alerter(
+      {
+        ...{ timers: this.#timers, logger, signal: this.#stopping.signal, send },
+        replica: () => (this.#meta?.replica.started === true ? this.#meta.replica : undefined),
+        wrap: () => keys?.clusterKey?.settingsWrap,
+        report: () => clusterReport([{ id: options.id, address: options.advertise }]),
+      },
+      options.id,
     );
     logSwitches(logger);
     limitHeapGrowth('server');
@@ -142,7 +157,10 @@ export class ServerProcess implements MetricsSource {
     await this.#supervised?.supervisor.start();
     this.#block?.start();
     this.#monitor.start();
-    if (this.#supervised !== undefined) void this.#groupKeeper().run(this.#stopping.signal);
+    if (this.#supervised !== undefined) {
+      void this.#groupKeeper().run(this.#stopping.signal);
+      this.#alerter.start();
+    }
     this.#state = 'running';
   }
 
@@ -283,6 +301,7 @@ export class ServerProcess implements MetricsSource {
       clients: async (request) =>
         this.#meta === undefined ? refused() : forSender(request, await this.#meta.server.clients(request)),
       sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
+      alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
       bootstrap: async (request) => firstStart.answer(request),
     };
   }
@@ -362,14 +381,20 @@ export class ServerProcess implements MetricsSource {
     };
   }
 
-  async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients'>> {
+  async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients' | 'alerts' | 'nowMs'>> {
     const replica = this.#meta?.replica;
     if (replica?.isLeader() !== true) return {};
-    const [lastBackups, clients = []] = await Promise.all([
+    const [lastBackups, alerts, clients = []] = await Promise.all([
       readLastBackups(replica.state),
+      this.#alerter.storeOf(replica).read(),
       this.#meta?.server.knownClients(),
     ]);
-    return { lastBackups, suspendedClients: clients.filter(({ suspended }) => suspended === true).length };
+    return {
+      lastBackups,
+      alerts: this.#alerter.shown(alerts),
+      nowMs: msOfInstant(this.#timers.wallTime()),
+      suspendedClients: clients.filter(({ suspended }) => suspended === true).length,
+    };
   }
 
   #choices(): ServerChoices {

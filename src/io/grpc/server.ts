@@ -18,7 +18,9 @@ import {
   upgradeRequest,
   votersGoalRequest,
 } from '../../core/rules/admin.ts';
+import { alertsRequest } from '../../core/rules/alerts.ts';
 import {
+  alertDeed,
   clientDeed,
   invitationDeed,
   linkDeed,
@@ -29,6 +31,8 @@ import {
 } from '../../core/rules/audit.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
 import type {
+  AlertsReply,
+  AlertsRequest,
   BlockNodesReply,
   BlockNodesRequest,
   BootstrapReply,
@@ -114,6 +118,7 @@ export interface AdminHandlers {
   invitations(request: InvitationsRequest, peer: AuditPeer): Promise<InvitationsReply>;
   redeem(request: RedeemRequest, guest: Guest): Promise<RedeemReply>;
   keepVoters(request: SetVotersGoal): Promise<DoneReply>;
+  alerts(request: AlertsRequest): Promise<AlertsReply>;
   sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
   evict(request: EvictRequest): Promise<DoneReply>;
   bootstrap(request: BootstrapRequest): Promise<BootstrapReply>;
@@ -267,6 +272,7 @@ export class GrpcServer {
               tiers: [],
               mirror: undefined,
               lastBackups: undefined,
+              alerts: undefined,
             }
           : all;
       }),
@@ -348,6 +354,7 @@ export class GrpcServer {
         votersGoalRequest,
         audited(audit, ({ goal }) => ({ action: 'cluster.voters', details: { goal } }), handlers.keepVoters),
       ),
+      manageAlerts: unary(admit, 'manageAlerts', alertsRequest, audited(audit, alertDeed, handlers.alerts)),
       listSessions: unary(admit, 'listSessions', sessionsRequest, handlers.sessions),
       evict: unary(
         admit,

@@ -47,9 +47,32 @@ export const formatClusterKey = (secret: Uint8Array): string =>
 export const isClusterKey = (text: string): boolean =>
   text.trimStart().startsWith(PREFIX) || (text.includes(`\n${PREFIX}`) && !text.includes('-----BEGIN'));
 
+/** Encrypts the secrets among the settings that the cluster stores, so that no dump shows them. */
+export interface SettingsWrap {
+  seal(plain: Uint8Array): Uint8Array;
+  /** Undefined if no key fits. With `hasOldKey`, the caller must seal them again. */
+  open(sealed: Uint8Array): { readonly plain: Uint8Array; readonly hasOldKey: boolean } | undefined;
+}
+
+/** `wraps` has that of the newest key first. */
+const settingsWrapOf = (wraps: readonly KeyWrap[]): SettingsWrap => ({
+  seal: (plain) => wraps[0]!.wrap(plain),
+  open(sealed) {
+    for (const [at, wrap] of wraps.entries()) {
+      try {
+        return { plain: wrap.unwrap(sealed), hasOldKey: at > 0 };
+      } catch {
+        // Another key has sealed them.
+      }
+    }
+    return undefined;
+  },
+});
+
 export class ClusterKey {
   /** For the content keys in the records of invitations. A rotation ends those invitations. */
   readonly invitationWrap: KeyWrap;
+  readonly settingsWrap: SettingsWrap;
   /** The newest first. */
   readonly #authorities: readonly Authority[];
   readonly #tokenSecrets: readonly Uint8Array[];
@@ -63,6 +86,7 @@ export class ClusterKey {
     this.#tokenSecrets = secrets.map((secret) => derive(secret, 'tokens of clients'));
     this.#linkKeys = secrets.map((secret) => derive(secret, 'secrets of links'));
     this.invitationWrap = keyWrapOf(derive(secrets[0]!, 'records of invitations'));
+    this.settingsWrap = settingsWrapOf(secrets.map((secret) => keyWrapOf(derive(secret, 'settings'))));
   }
 
   /** Reads the text of a key file. Throws KeyError. */

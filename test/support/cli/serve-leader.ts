@@ -37,6 +37,7 @@ export async function serveAsLeader(
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,
+    alerts: unexpected,
     evict: unexpected,
     bootstrap: unexpected,
     ...handlers,

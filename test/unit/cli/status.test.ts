@@ -47,6 +47,7 @@ async function serve(
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,
+    alerts: unexpected,
     evict: unexpected,
     bootstrap: unexpected,
   });

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { AlertSettings, AlertsShown } from "./alerts.ts";
 import { JobStatus, NodeInfo } from "./block.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
@@ -386,6 +387,12 @@ export interface ServerStatus {
     | undefined;
   /** those of the leader that are under way */
   jobs: JobStatus[];
+  /** on the leader, if any are set; not for the key of a client */
+  alerts?:
+    | AlertsShown
+    | undefined;
+  /** Unix time; only on the leader */
+  nowMs?: number | undefined;
 }
 
 export interface MemoryStatus {
@@ -833,6 +840,33 @@ export interface DoneReply {
   { $case: "notLeader"; value: ServerAddress } | //
   /** the reason, for people */
   { $case: "refused"; value: string } | undefined;
+}
+
+/** Changes or shows the alerts. Only the leader answers, but each metadata server makes a test. */
+export interface AlertsRequest {
+  ask:
+    | //
+    /** the fields that it lacks stay */
+    { $case: "set"; value: AlertSettings }
+    | //
+    /** mail | webhook | heartbeat | all */
+    { $case: "remove"; value: string }
+    | { $case: "test"; value: boolean }
+    | undefined;
+  dryRun: boolean;
+}
+
+export interface AlertsReply {
+  result: { $case: "state"; value: AlertsState } | //
+  /** the leader; empty if it is unknown */
+  { $case: "notLeader"; value: ServerAddress } | //
+  /** the reason, for people */
+  { $case: "refused"; value: string } | undefined;
+}
+
+export interface AlertsState {
+  /** absent if no alerts are set */
+  shown?: AlertsShown | undefined;
 }
 
 /** A client revokes the key of this connection. It is done too if that key has ended before. */
@@ -2670,6 +2704,8 @@ function createBaseServerStatus(): ServerStatus {
     memory: undefined,
     votersGoal: undefined,
     jobs: [],
+    alerts: undefined,
+    nowMs: undefined,
   };
 }
 
@@ -2782,6 +2818,12 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     for (const v of message.jobs) {
       JobStatus.encode(v!, writer.uint32(1530).fork()).join();
+    }
+    if (message.alerts !== undefined) {
+      AlertsShown.encode(message.alerts, writer.uint32(1538).fork()).join();
+    }
+    if (message.nowMs !== undefined) {
+      writer.uint32(1544).uint64(message.nowMs);
     }
     return writer;
   },
@@ -3085,6 +3127,22 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.jobs.push(JobStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 192: {
+            if (tag !== 1538) {
+              break;
+            }
+
+            message.alerts = AlertsShown.decode(reader, reader.uint32());
+            continue;
+          }
+          case 193: {
+            if (tag !== 1544) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6343,6 +6401,203 @@ export const DoneReply: MessageFns<DoneReply> = {
             }
 
             message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlertsRequest(): AlertsRequest {
+  return { ask: undefined, dryRun: false };
+}
+
+export const AlertsRequest: MessageFns<AlertsRequest> = {
+  encode(message: AlertsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.ask?.$case) {
+      case "set":
+        AlertSettings.encode(message.ask.value, writer.uint32(10).fork()).join();
+        break;
+      case "remove":
+        writer.uint32(18).string(message.ask.value);
+        break;
+      case "test":
+        writer.uint32(24).bool(message.ask.value);
+        break;
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(32).bool(message.dryRun);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlertsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ask = { $case: "set", value: AlertSettings.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ask = { $case: "remove", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ask = { $case: "test", value: reader.bool() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlertsReply(): AlertsReply {
+  return { result: undefined };
+}
+
+export const AlertsReply: MessageFns<AlertsReply> = {
+  encode(message: AlertsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "state":
+        AlertsState.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlertsReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "state", value: AlertsState.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlertsState(): AlertsState {
+  return { shown: undefined };
+}
+
+export const AlertsState: MessageFns<AlertsState> = {
+  encode(message: AlertsState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shown !== undefined) {
+      AlertsShown.encode(message.shown, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertsState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlertsState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.shown = AlertsShown.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { Alerts } from "./alerts.ts";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
 import { ChangeMirror } from "./mirror.ts";
@@ -736,6 +737,7 @@ export interface Command {
     | { $case: "setVotersGoal"; value: SetVotersGoal }
     | { $case: "noteReads"; value: NoteReads }
     | { $case: "changeRights"; value: ChangeRights }
+    | { $case: "changeAlerts"; value: Alerts }
     | undefined;
 }
 
@@ -6089,6 +6091,9 @@ export const Command: MessageFns<Command> = {
       case "changeRights":
         ChangeRights.encode(message.body.value, writer.uint32(1058).fork()).join();
         break;
+      case "changeAlerts":
+        Alerts.encode(message.body.value, writer.uint32(1130).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6520,6 +6525,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "changeRights", value: ChangeRights.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 141: {
+            if (tag !== 1130) {
+              break;
+            }
+
+            message.body = { $case: "changeAlerts", value: Alerts.decode(reader, reader.uint32()) };
             continue;
           }
         }

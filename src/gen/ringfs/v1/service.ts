@@ -13,6 +13,8 @@ import type {
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import {
+  AlertsReply,
+  AlertsRequest,
   BlockNodesReply,
   BlockNodesRequest,
   BootstrapReply,
@@ -266,6 +268,15 @@ export const AdminService = {
     responseSerialize: (value: DoneReply): Buffer => Buffer.from(DoneReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): DoneReply => DoneReply.decode(value),
   },
+  manageAlerts: {
+    path: "/ringfs.v1.Admin/ManageAlerts" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: AlertsRequest): Buffer => Buffer.from(AlertsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AlertsRequest => AlertsRequest.decode(value),
+    responseSerialize: (value: AlertsReply): Buffer => Buffer.from(AlertsReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): AlertsReply => AlertsReply.decode(value),
+  },
   listSessions: {
     path: "/ringfs.v1.Admin/ListSessions" as const,
     requestStream: false as const,
@@ -310,6 +321,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   manageInvitations: handleUnaryCall<InvitationsRequest, InvitationsReply>;
   redeem: handleUnaryCall<RedeemRequest, RedeemReply>;
   keepVoters: handleUnaryCall<SetVotersGoal, DoneReply>;
+  manageAlerts: handleUnaryCall<AlertsRequest, AlertsReply>;
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
   evict: handleUnaryCall<EvictRequest, DoneReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;

@@ -39,6 +39,7 @@ describe('a dump over gRPC', () => {
       invitations: unused,
       redeem: unused,
       keepVoters: unused,
+      alerts: unused,
       evict: unused,
       bootstrap: unused,
     };

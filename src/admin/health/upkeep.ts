@@ -1,0 +1,51 @@
+/** Risks that need an administrator soon, and that are no reason to keep a server running. */
+
+import { formatBytes } from '../../text/output.ts';
+import { formatDuration } from '../../text/values.ts';
+import { ageText } from './faults.ts';
+import { about, type Finding, warning } from './finding.ts';
+import type { RingReport, ServerReport } from './server-report.ts';
+
+const USED_PERCENT_MAX = 80;
+
+export const alertTopic = (channel: string): string => `alerts ${channel}`;
+
+export function upkeepRisks(servers: readonly ServerReport[], leader: ServerReport): Finding[] {
+  const risks = [...servers.flatMap(spaceRisk), ...backupRisk(leader), ...alertRisks(leader)];
+  return risks.map((risk) => ({ ...risk, isUpkeep: true }));
+}
+
+/** As in df(1), the room is what the node uses and what it can still get. */
+const usedPercent = ({ usedBytes, availableBytes }: RingReport): number =>
+  Math.floor((100 * usedBytes) / Math.max(1, usedBytes + availableBytes));
+
+export const isNearlyFull = (ring: RingReport): boolean => usedPercent(ring) >= USED_PERCENT_MAX;
+
+/** A node that is full says so in its health. */
+function spaceRisk({ id, ring }: ServerReport): Finding[] {
+  if (ring === null || ring.mode !== 'active' || ring.readOnly || !isNearlyFull(ring)) return [];
+  const what = `${id} has used ${usedPercent(ring)} % of its room for blocks, and has ${formatBytes(ring.availableBytes)} free`;
+  return [
+    about(`${id} space`, warning(what, 'delete files, or add a disk or a block node; see: ringfs usage')),
+  ];
+}
+
+function backupRisk({ alerts, lastBackups = [], nowMs = 0 }: ServerReport): Finding[] {
+  const withinMs = 1_000 * (alerts?.backupWithinSeconds ?? 0);
+  const last = lastBackups.find(({ path }) => path === '/');
+  if (withinMs === 0 || (last !== undefined && nowMs - last.timeMs <= withinMs)) return [];
+  const what =
+    last === undefined
+      ? 'no complete backup of the whole tree is known'
+      : `the last complete backup is ${ageText(nowMs - last.timeMs)} old`;
+  const advice = 'see why the backup has failed or has not run, and make one: ringfs backup create PLACE';
+  return [about('backup', warning(`${what}, and one is due within ${formatDuration(withinMs)}`, advice))];
+}
+
+function alertRisks({ id, alerts }: ServerReport): Finding[] {
+  return (alerts?.failures ?? []).map(({ channel }) => {
+    const advice =
+      channel === 'settings' ? 'set them again: ringfs alert set' : 'find the reason with: ringfs alert test';
+    return about(alertTopic(channel), warning(`${id} cannot use the ${channel} of the alerts`, advice));
+  });
+}
