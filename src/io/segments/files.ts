@@ -1,5 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { forEachLimited } from '../../base/async.ts';
 import { MIB } from '../../base/limits.ts';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { ExpectedFiles } from '../os/expected-files.ts';
@@ -172,4 +173,19 @@ function localFile(handle: FileHandle, direct: FileHandle | undefined, writes: F
       await Promise.all([handle.close(), direct?.close()]);
     },
   };
+}
+
+/** A disk orders the seeks of calls that wait together. */
+const SIZES_IN_FLIGHT_MAX = 16;
+
+/** In the order of `numbers`. */
+export async function sizesOf(
+  files: Pick<SegmentFiles, 'size'>,
+  numbers: readonly number[],
+): Promise<Map<number, number>> {
+  const sizes = new Map(numbers.map((segment) => [segment, 0]));
+  await forEachLimited([...sizes.keys()], SIZES_IN_FLIGHT_MAX, async (segment) =>
+    sizes.set(segment, await files.size(segment)),
+  );
+  return sizes;
 }

@@ -3,7 +3,7 @@ import type { BlockId } from '../../base/ids.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { ifGone } from '../os/system-errors.ts';
 import type { BlockIndex, IndexEntry } from './block-index.ts';
-import { headerBytesOf, type SegmentFiles, withSegment } from './files.ts';
+import { headerBytesOf, type SegmentFiles, sizesOf, withSegment } from './files.ts';
 import { decodeSegmentHeader } from './format.ts';
 import { leastEndOf, type SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
@@ -96,11 +96,14 @@ export class Inspection {
   async entriesInFiles(ids: readonly BlockId[]): Promise<(IndexEntry | undefined)[]> {
     const { index, files } = this.#c;
     const entries = await index.getMany(ids);
-    const sizes = new Map<number, number>();
+    const size = (segment: number): Promise<number> => files.size(segment).catch(ifGone(0));
+    const sizes = await sizesOf(
+      { size },
+      entries.flatMap((entry) => entry?.segment ?? []),
+    );
     for (const [at, entry] of entries.entries()) {
       if (entry === undefined) continue;
       const { segment } = entry;
-      if (!sizes.has(segment)) sizes.set(segment, await files.size(segment).catch(ifGone(0)));
       if (leastEndOf(entry) <= sizes.get(segment)!) continue;
       // Compaction may have moved the block meanwhile.
       const [now] = await index.getMany([ids[at]!]);

@@ -1,10 +1,9 @@
-import { forEachLimited } from '../../base/async.ts';
 import { equalBytes, toHex } from '../../base/bytes.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BadSectors } from './bad-sectors.ts';
 import type { BlockIndex, Checkpoint } from './block-index.ts';
-import type { SegmentFile, SegmentFiles } from './files.ts';
+import { type SegmentFile, type SegmentFiles, sizesOf } from './files.ts';
 import { type RecordPosition, SEGMENT_HEADER_BYTES } from './format.ts';
 import { Replay } from './replay.ts';
 import { scanSegment } from './scan.ts';
@@ -48,8 +47,6 @@ export interface RecoveryOptions {
   readonly rebuildVerifyBytes?: number;
 }
 
-/** A disk orders the seeks of calls that wait together. */
-const SIZES_IN_FLIGHT_MAX = 16;
 /** More than all puts that can be under way when the power fails. */
 const REBUILD_VERIFY_BYTES_DEFAULT = 512 * 1024 * 1024;
 
@@ -228,14 +225,6 @@ function firstOfLast(sizes: ReadonlyMap<number, number>, bytes: number): number 
     first = segment;
   }
   return 0;
-}
-
-async function sizesOf(files: SegmentFiles, numbers: readonly number[]): Promise<Map<number, number>> {
-  const sizes = new Map(numbers.map((segment) => [segment, 0]));
-  await forEachLimited(numbers, SIZES_IN_FLIGHT_MAX, async (segment) =>
-    sizes.set(segment, await files.size(segment)),
-  );
-  return sizes;
 }
 
 /**
