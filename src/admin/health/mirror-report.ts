@@ -102,7 +102,8 @@ export function mirrorRisks({ role, source, standbys, damaged = [] }: MirrorRepo
     );
   } else if (role === 'promoting') {
     risks.push(warning('a promotion has not ended', 'run again: ringfs mirror promote'));
-  } else if (source?.late === true)
+  } else if (source?.late === true) {
     risks.push(about('standby', warning(`this standby is ${lagText(source)}`, CHECK)));
+  }
   return risks;
 }

@@ -140,8 +140,9 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
 
 function copyAdvice({ servers, faults = [] }: Seen, all: boolean): string {
   const allRun = servers.every(({ health }) => health !== 'down');
-  if (allRun && servers.some(({ health }) => health === 'starting'))
+  if (allRun && servers.some(({ health }) => health === 'starting')) {
     return 'wait for the servers that are starting';
+  }
   if (allRun && servers.some(({ ring }) => ring?.readOnly === true)) {
     return 'free space, or add a block node: a full node takes no copies';
   }

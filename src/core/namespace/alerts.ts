@@ -8,7 +8,7 @@ const KEY: Uint8Array = Uint8Array.of(TABLE.alerts);
 
 const NO_ALERTS: Alerts = { version: 0, sealedSettings: new Uint8Array(), toldByMail: [], toldByWebhook: [] };
 
-/** Replaces the row, unless it has changed since the leader read it. The value is then 0, else 1. */
+/** Replaces the row, unless it has changed since the leader read it. The value is 0 if so. */
 export function changeAlerts(rows: Rows, index: number, next: Alerts): ApplyOutcome {
   const { version } = rows.read(KEY, ALERTS) ?? NO_ALERTS;
   if (version !== next.version) return done(index, 0);

@@ -256,8 +256,8 @@ export function dropChunks(
 ): { hasMore: boolean; allocatedBytes: number } {
   const { ino, size } = file;
   if (size === 0) return { hasMore: false, allocatedBytes: file.allocatedBytes };
-  // Two more than the budget: one to see whether rows are left, one because chunk 0 is listed even if
-  // it does not exist.
+  // Two more than the budget: one to see whether rows are left, one because chunk 0 is listed even
+  // if it does not exist.
   const chunks = chunksBetween(rows, ino, 0, chunkOf(size - 1), budget.chunks + 2);
   const keys = chunks.map((chunk) => chunkKey(ino, chunk));
   const edits: ChunkEdit[] = [];

@@ -161,8 +161,9 @@ export class Alerter extends Chore {
   async #sendPaced(settings: AlertSettings, channel: Channel, message: Message): Promise<boolean> {
     const { timers, logger, send } = this.#c;
     const nowMs = timers.nowMs();
-    if (nowMs - (this.#triedMs.get(channel) ?? Number.NEGATIVE_INFINITY) < ALERT_SEND_INTERVAL_MS)
+    if (nowMs - (this.#triedMs.get(channel) ?? Number.NEGATIVE_INFINITY) < ALERT_SEND_INTERVAL_MS) {
       return false;
+    }
     const reason = await send(settings, channel, message);
     if (reason === undefined) this.works(channel);
     else {

@@ -9,7 +9,7 @@ export type Channel = (typeof CHANNELS)[number];
 /** A reason may repeat the answer of a foreign server. */
 const REASON_LENGTH_MAX = 300;
 
-/** Resolves with the reason of a failure, which has no secret. Does nothing for an unset channel. */
+/** Resolves with the reason of a failure, which has no secret. An unset channel is left out. */
 export type Send = (
   settings: AlertSettings,
   channel: Channel,

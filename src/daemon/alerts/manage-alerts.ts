@@ -13,7 +13,7 @@ type Result = NonNullable<AlertsReply['result']>;
 /** The leader stores what it has told in the same row, so a change can meet a newer row. */
 const CHANGE_ATTEMPTS_MAX = 3;
 
-/** Answers `ringfs alert`. Each metadata server makes a test itself, and the leader does the rest. */
+/** Answers `ringfs alert`. Each metadata server makes its own test. The leader does the rest. */
 export function manageAlerts(
   alerter: Alerter,
   replica: Replica | undefined,
@@ -77,8 +77,9 @@ async function change(
       ...Object.fromEntries([...changed.map((channel) => [channel, undefined]), ...given]),
     };
     const isUsed = CHANNELS.some((channel) => settings[channel] !== undefined);
-    if (!isUsed && ask.$case === 'set')
+    if (!isUsed && ask.$case === 'set') {
       throw new FsError('EINVAL', 'name a mail server, a webhook or a heartbeat first');
+    }
     const sealedSettings = isUsed ? store.seal(settings) : new Uint8Array();
     const state = { $case: 'state', value: { shown: isUsed ? shownOf(settings, []) : undefined } } as const;
     if (dryRun) return state;

@@ -29,7 +29,7 @@ export class ServerDisks {
 
   /**
    * Call it before the stores of the roles are opened. If it has to wait for space, it calls
-   * `listen` first, so that the status tells why. Throws errors of the disk, and the reason of `signal`.
+   * `listen` first, so that the status tells why. Throws disk errors, and `signal.reason`.
    */
   async start(
     data: string,

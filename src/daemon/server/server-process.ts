@@ -58,7 +58,7 @@ import { SupervisedMeta } from './supervised-meta.ts';
 /** The event loop's delay is the lateness of a timer with the interval of Raft's heartbeats. */
 const LOOP_PROBE_MS = RAFT_HEARTBEAT_TICKS * RAFT_TICK_MS;
 
-/** Until then, clients are better off with a refused connection than with a server that cannot serve. */
+/** During a short start, a refused connection sends clients to another server at once. */
 const SILENT_START_MS_MAX = 2_000;
 
 const requestCounts = (role: 'meta' | 'block', requests: readonly RequestSnapshot[] = []): RequestCount[] =>

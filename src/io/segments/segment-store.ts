@@ -74,7 +74,7 @@ const SEGMENT_SIZE_BYTES_MIN = 8 * 1024 * 1024;
 const READ_ATTEMPTS_MAX = 8;
 const COUNTING_PAUSE_MS = 2;
 
-/** Opens the store, after a recovery (see recovery.ts). Throws BlockStoreError, and the reason of `signal`. */
+/** Opens the store, after a recovery (recovery.ts). Throws BlockStoreError, `signal.reason`. */
 export async function openSegmentStore(
   components: SegmentStoreComponents,
   options: SegmentStoreOptions,

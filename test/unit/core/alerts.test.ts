@@ -6,7 +6,7 @@ import type { ToldProblem } from '../../../src/gen/ringfs/v1/alerts.ts';
 
 const DELAY = 4;
 
-/** Each word has the topics of one look, and `.` none. `|` is a new leader. Returns the messages. */
+/** Each word has the topics of one look, and `.` none. `|` is a new leader. */
 function messagesOf(looks: string): { at: number; news: News }[] {
   let [watch, told, at] = [new ProblemWatch(), [] as ToldProblem[], 0];
   const messages = [];
@@ -80,8 +80,9 @@ describe('the messages about problems', () => {
       const open = new Set<string>();
       const messages = messagesOf(looks);
       for (const { at, news } of messages) {
-        for (const { topic } of news.ended)
+        for (const { topic } of news.ended) {
           assert.ok(open.delete(topic) && !words[at]!.includes(topic), `seed ${seed}`);
+        }
         for (const { topic } of news.begun) assert.ok(!open.has(topic) && open.add(topic), `seed ${seed}`);
       }
       assert.deepEqual([...open], [], `seed ${seed}`);
