@@ -33,7 +33,8 @@ ln -s ../lib/ringfs/ringfs "$stage/usr/bin/ringfs"
 for type in ringfs fuse.ringfs fuseblk.ringfs; do
   for helper in mount umount; do ln -s "../lib/ringfs/$helper.ringfs" "$stage/usr/sbin/$helper.$type"; done
 done
-cp packaging/systemd/* "$stage/lib/systemd/system"
+cp packaging/systemd/*.service "$stage/lib/systemd/system"
+install -D -t "$stage/lib/systemd/system-generators" packaging/systemd/ringfs-generator
 cp packaging/etc/* "$stage/usr/share/doc/ringfs/examples"
 cp LICENSE "$stage/usr/share/doc/ringfs/copyright"
 cp packaging/debian/* "$stage/DEBIAN"

@@ -57,16 +57,19 @@ export const mountText = (record: MachineRecord, directory: string): string =>
     '',
   ].join('\n');
 
-const SIGNATURE = /^# Written by ringfs, which leaves this file alone once it is edited\. Checksum: (\w+)\n/;
+const SIGNATURE = /^# Written by ringfs, which leaves this file alone once it is edited\. Checksum: (\w+)\n/m;
 const checksumOf = (body: string): string => createHash('sha256').update(body).digest('hex').slice(0, 16);
 
-const signed = (body: string): string =>
-  `# Written by ringfs, which leaves this file alone once it is edited. Checksum: ${checksumOf(body)}\n${body}`;
+/** The signature is the first line, or follows the `#!` line of a script. */
+export function signed(body: string): string {
+  const line = `# Written by ringfs, which leaves this file alone once it is edited. Checksum: ${checksumOf(body)}\n`;
+  return body.replace(/^(#!.*\n)?/, (interpreter) => interpreter + line);
+}
 
-/** Whether some release has written this unit or drop-in, and no person has changed it. */
+/** Whether some release has written this file of systemd, and no person has changed it. */
 export function isUnedited(text: string): boolean {
   const [line, checksum] = SIGNATURE.exec(text) ?? [];
-  return line !== undefined && checksum === checksumOf(text.slice(line.length));
+  return line !== undefined && checksum === checksumOf(text.replace(line, ''));
 }
 
 /** A unit of the Debian package, for another installation. `searchPath` leads to its Node.js. */

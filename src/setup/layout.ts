@@ -14,6 +14,7 @@ export const COMMAND = '/usr/local/bin/ringfs';
 export const PACKAGE_COMMAND = '/usr/bin/ringfs';
 export const PACKAGE_FOLDER = '/usr/lib/ringfs';
 export const UNITS = '/etc/systemd/system';
+export const GENERATORS = '/etc/systemd/system-generators';
 export const SERVER_UNIT = 'ringfs-server.service';
 export const DATA_DROP_IN = `${UNITS}/${SERVER_UNIT}.d/ringfs-data.conf`;
 

@@ -1,8 +1,8 @@
 import path from 'node:path';
 import { CliError } from '../text/cli-error.ts';
-import { isUnedited, unitText } from './file-texts.ts';
+import { isUnedited, signed, unitText } from './file-texts.ts';
 import type { Installation } from './installation.ts';
-import { COMMAND, HELPERS, PROGRAMS, UNITS } from './layout.ts';
+import { COMMAND, GENERATORS, HELPERS, PROGRAMS, UNITS } from './layout.ts';
 import type { Entry, MachineView } from './machine-view.ts';
 import type { Step } from './steps.ts';
 
@@ -29,12 +29,12 @@ export const together = (...plans: readonly Plan[]): Plan => ({
   notes: plans.flatMap((plan) => plan.notes),
 });
 
-/** A unit or a drop-in. It takes the place of one that an earlier run has written. */
-export function planUnitFile(machine: MachineView, file: string, text: string): Plan {
+/** A unit, drop-in or generator. It takes the place of one that an earlier run has written. */
+export function planUnitFile(machine: MachineView, file: string, text: string, mode = 0o644): Plan {
   const found = machine.entry(file);
-  if (found === undefined) return steps({ kind: 'file', path: file, text, mode: 0o644 });
+  if (found === undefined) return steps({ kind: 'file', path: file, text, mode });
   if (found.kind !== 'file' || !isUnedited(found.text)) return kept(file);
-  return steps(found.text !== text && { kind: 'file', path: file, text, mode: 0o644, replaces: true });
+  return steps(found.text !== text && { kind: 'file', path: file, text, mode, replaces: true });
 }
 
 /** Whether `found` is a link to the command or a helper of some RingFS. */
@@ -85,7 +85,11 @@ export function planProgram(machine: MachineView, installation: Installation, up
     steps(copies && { kind: 'copy', from: source, path: folder }),
     planCommand(machine, folder, upgrades),
     ...(isPackage ? [] : HELPERS.map((helper) => planHelper(machine, helper, upgrades))),
-    ...unitFiles.map(([name, text]) => planUnitFile(machine, `${UNITS}/${name}`, unitText(text, searchPath))),
+    ...unitFiles.map(([name, text]) =>
+      name.endsWith('-generator')
+        ? planUnitFile(machine, `${GENERATORS}/${name}`, signed(text), 0o755)
+        : planUnitFile(machine, `${UNITS}/${name}`, unitText(text, searchPath)),
+    ),
   );
 }
 

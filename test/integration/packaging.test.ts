@@ -99,7 +99,8 @@ describe('the Debian package', () => {
     assert.equal(existsSync(calls), false);
     prerm('remove');
     const disabled = /^disable (.*)$/m.exec(readFileSync(calls, 'utf8'))?.[1]?.split(' ');
-    assert.deepEqual(disabled?.sort(), readdirSync(path.join(REPO, 'packaging/systemd')).sort());
+    const files = readdirSync(path.join(REPO, 'packaging/systemd'));
+    assert.deepEqual(disabled?.sort(), files.filter((name) => name.endsWith('.service')).sort());
   });
 
   it('has scripts that the shell accepts, and an exact version of the RocksDB binding', () => {

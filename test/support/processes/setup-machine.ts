@@ -24,7 +24,7 @@ for top in etc usr; do
   mkdir $top $top.work; mount -t overlay -o lowerdir=/$top,upperdir=$top,workdir=$top.work none /$top
 done
 for top in opt mnt run root ../srv ../var; do mount -n -c --rbind $top /\${top#../}; done
-rm -rf /etc/ringfs /etc/systemd/system/ringfs* /usr/local/bin/ringfs /usr/bin/ringfs /sbin/*mount.*ringfs
+rm -rf /etc/ringfs /etc/systemd/system*/ringfs* /usr/local/bin/ringfs /usr/bin/ringfs /sbin/*mount.*ringfs
 sed -i /^ringfs:/d /etc/passwd /etc/group /etc/shadow /etc/gshadow; : >/etc/fstab
 cd /opt/test/clone
 for name in systemctl systemd-notify journalctl; do

@@ -12,7 +12,7 @@ import type { Entry, MachineView } from '../../../src/setup/machine-view.ts';
 import { planMember } from '../../../src/setup/plan-member.ts';
 import { planProgram } from '../../../src/setup/plan-program.ts';
 import type { MachineRecord } from '../../../src/setup/record.ts';
-import { actionOf } from '../../../src/setup/steps.ts';
+import { actionOf, type Step } from '../../../src/setup/steps.ts';
 
 const machineWith = (entries: Record<string, Entry>): MachineView => ({
   hasSystemd: true,
@@ -120,6 +120,19 @@ describe('the plan for the program', () => {
     assert.deepEqual(actions({ ...linked, [UNIT]: { kind: 'file', text: old } }), [`write ${UNIT}`]);
     assert.deepEqual(actions({ ...linked, [UNIT]: { kind: 'file', text: `${old}Nice=2\n` } }), []);
     assert.deepEqual(actions({ ...linked, [UNIT]: link('/dev/null') }), []);
+  });
+
+  it('writes a generator as a program, and renews it unless it was edited', () => {
+    const file = '/etc/systemd/system-generators/a-generator';
+    const planned = (script: string, text?: string): readonly Step[] => {
+      const entries = { ...linked, ...(text !== undefined && { [file]: { kind: 'file', text } as const }) };
+      return planProgram(machineWith(entries), { ...npm, units: { 'a-generator': script } }, true).steps;
+    };
+    const [first] = planned('#!/bin/sh\nold\n');
+    assert.ok(first?.kind === 'file');
+    assert.deepEqual([first.path, first.mode, first.text.split('\n')[0]], [file, 0o755, '#!/bin/sh']);
+    assert.equal(planned('#!/bin/sh\nnew\n', first.text).length, 1);
+    assert.equal(planned('#!/bin/sh\nnew\n', first.text.replace('/sh', '/bash')).length, 0);
   });
 
   it('gives units the command and the Node.js of the installation', () => {
