@@ -79,6 +79,6 @@ export function unitText(packaged: string, searchPath: string | undefined): stri
   return signed(body.replace('[Service]\n', (section) => section + environment));
 }
 
-/** Lets the server write to another data directory, and wait for the disk that has it. */
-export const dataDropInText = (data: string): string =>
-  signed(`[Unit]\nRequiresMountsFor=${unitWord(data)}\n\n[Service]\nReadWritePaths=${unitWord(data)}\n`);
+/** Lets the server wait for the disk with another data directory, and write below `writable`. */
+export const dataDropInText = (data: string, writable: string): string =>
+  signed(`[Unit]\nRequiresMountsFor=${unitWord(data)}\n\n[Service]\nReadWritePaths=${unitWord(writable)}\n`);

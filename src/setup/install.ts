@@ -3,16 +3,17 @@ import { fileSystemMounts, isOwnMount } from '../../mount/local-mounts.ts';
 import { keptMount } from '../../mount/serving-process.ts';
 import { isWithin } from '../base/is-within.ts';
 import { readManifest } from '../daemon/package-manifest.ts';
-import { readProc } from '../io/os/if-readable.ts';
+import { ifReadable, readProc } from '../io/os/if-readable.ts';
 import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { asSetup, requireUnits } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
 import { type Installation, thisInstallation } from './installation.ts';
-import { PROGRAMS, SERVER_UNIT } from './layout.ts';
-import { outputOf, thisMachine } from './machine-view.ts';
-import { planUser } from './plan-member.ts';
-import { earlierCopies, planProgram, together } from './plan-program.ts';
+import { DATA_DROP_IN, PROGRAMS, SERVER_UNIT } from './layout.ts';
+import { type MachineView, outputOf, thisMachine } from './machine-view.ts';
+import { planDataDropIn, planUser } from './plan-member.ts';
+import { earlierCopies, type Plan, planProgram, together } from './plan-program.ts';
+import { readRecord } from './record.ts';
 
 /** The mount points of root whose worker runs a program outside of `folder`. */
 async function mountsOfOtherPrograms(folder: string): Promise<string[]> {
@@ -30,12 +31,23 @@ function runsCopy(unit: string, { folder }: Installation): boolean {
   return path.dirname(folder) === PROGRAMS && readProc(`${pid}/cmdline`).includes(`\0${folder}/`);
 }
 
+/** Renews the drop-in of `--data`. A damaged record must not stop an upgrade. */
+function planRenewal(machine: MachineView): Plan {
+  const data = ifReadable(readRecord)?.server?.data;
+  const isSetUp = data !== undefined && machine.entry(DATA_DROP_IN) !== undefined;
+  return isSetUp ? planDataDropIn(machine, data) : together();
+}
+
 /** Throws CliError. */
 export const runInstall = (flags: DryRunFlags): Promise<void> =>
   asSetup('install', flags, async () => {
     const [machine, installation] = [thisMachine(), thisInstallation()];
     requireUnits(machine, installation.units);
-    const { steps, notes } = together(planProgram(machine, installation, true), planUser(machine));
+    const { steps, notes } = together(
+      planProgram(machine, installation, true),
+      planUser(machine),
+      planRenewal(machine),
+    );
     for (const note of notes) warn(note);
     const mounts = await mountsOfOtherPrograms(installation.folder);
     await execute(

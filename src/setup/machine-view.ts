@@ -1,5 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { mountOf, parseMountInfo } from '../../mount/mount-point.ts';
 import { programEnvironment } from '../../mount/system-programs.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
 import { type Database, idOf } from '../io/os/owner-names.ts';
@@ -22,6 +24,8 @@ export interface MachineView {
   readonly hasSystemd: boolean;
   /** Undefined if the path is missing. Never call it for a mount point, which could hang. */
   entry(path: string): Entry | undefined;
+  /** The mount point of the file system that has this path, or would get it. */
+  diskOf(path: string): string;
   serviceUser(): Account | undefined;
   isEnabled(unit: string): boolean;
   /** Also while it starts, or waits for a restart. */
@@ -49,6 +53,14 @@ function entry(path: string): Entry | undefined {
   return found.isFile() ? { kind: 'file', text: readFileSync(path, 'utf8') } : { kind: 'other' };
 }
 
+/** The real path of `path`, or of its nearest ancestor that exists. */
+const nearestOf = (path: string): string => ifReadable(() => realpathSync(path)) ?? nearestOf(dirname(path));
+
+function diskOf(path: string): string {
+  const table = ifReadable(() => readFileSync('/proc/self/mountinfo', 'utf8')) ?? '';
+  return mountOf(parseMountInfo(table), nearestOf(path))?.mountPoint ?? '/';
+}
+
 export function thisMachine(): MachineView {
   // The test of sd_booted(3).
   const hasSystemd = existsSync('/run/systemd/system');
@@ -56,6 +68,7 @@ export function thisMachine(): MachineView {
   return {
     hasSystemd,
     entry,
+    diskOf,
     serviceUser: () => {
       const [uid, gid] = [serviceId('passwd'), serviceId('group')];
       return uid === undefined || gid === undefined ? undefined : { uid, gid };

@@ -33,6 +33,19 @@ const startOf = (machine: MachineView, unit: string): Step | false =>
 export const planUser = (machine: MachineView): Plan =>
   steps(machine.serviceUser() === undefined && { kind: 'user' });
 
+/** A running system cannot unmount these, so the sandbox has no reason to open them. */
+const SYSTEM_DISKS: readonly string[] = ['/', '/etc', '/usr', '/var', '/var/lib'];
+
+/**
+ * systemd binds a writable path in the sandbox, unless it is a mount point. Such a bind would keep
+ * a failed disk in use after its unmount. So the drop-in names the mount point of a data disk.
+ */
+export function planDataDropIn(machine: MachineView, data: string): Plan {
+  if (!machine.hasSystemd || data === DEFAULT_SERVER_DATA) return steps();
+  const disk = machine.diskOf(data);
+  return planUnitFile(machine, DATA_DROP_IN, dataDropInText(data, SYSTEM_DISKS.includes(disk) ? data : disk));
+}
+
 /** What needs no key. It comes before the invitation is used, since any step can fail. */
 export function planPlaces(machine: MachineView, { server, mount }: MachineRecord, running: Running): Plan {
   const makes = mount !== undefined && running.mountPoint === 'missing';
@@ -41,11 +54,10 @@ export function planPlaces(machine: MachineView, { server, mount }: MachineRecor
   const { data } = server;
   const found = machine.entry(data);
   const isReady = found?.kind === 'folder' && found.uid === machine.serviceUser()?.uid;
-  const needsDropIn = machine.hasSystemd && data !== DEFAULT_SERVER_DATA;
   return together(
     planUser(machine),
     steps(!isReady && { kind: 'folder', path: data, isForService: true }),
-    needsDropIn ? planUnitFile(machine, DATA_DROP_IN, dataDropInText(data)) : steps(),
+    planDataDropIn(machine, data),
     directory,
   );
 }

@@ -224,6 +224,19 @@ describe("the server's disk", () => {
     await run("systemctl show -P After '/mnt/a b-c' | grep ringfs-server");
     await run('! systemctl show -P After /mnt/early | grep ringfs-server');
   });
+
+  it('leaves the sandbox at its unmount, and returns at its mount', async () => {
+    const isInSandbox = 'grep /srv/disk /proc/$(systemctl show -P MainPID ringfs-server)/mountinfo';
+    await run(`${isInSandbox}; umount -l ${DATA}`);
+    await run(`! ${isInSandbox}`);
+    await run(`mount ${DATA}`);
+    await machine.until(`echo again >${MAIN}/file; sync ${MAIN}/file`);
+  });
+
+  it("gets the server's user as its owner at a start", async () => {
+    await run(`systemctl stop ringfs-server; chown -R root: ${DATA}; systemctl start ringfs-server`);
+    assert.equal(await run(`find ${DATA} ! -user ringfs`), '');
+  });
 });
 
 describe('the plugin for Docker', () => {

@@ -4,12 +4,12 @@ import { parse } from 'yaml';
 import { parseAdvertised, parseDirectory } from '../../../src/cli/definitions/setup.ts';
 import { withServers } from '../../../src/daemon/mount/start/servers.ts';
 import { defaultDeviceOf, type Network, rankAddresses } from '../../../src/setup/address.ts';
-import { serverText, unitText } from '../../../src/setup/file-texts.ts';
+import { dataDropInText, serverText, unitText } from '../../../src/setup/file-texts.ts';
 import type { Installation } from '../../../src/setup/installation.ts';
 import { invitationIn } from '../../../src/setup/invitation-input.ts';
-import { COMMAND, HELPERS, serverFile } from '../../../src/setup/layout.ts';
+import { COMMAND, DATA_DROP_IN, HELPERS, serverFile } from '../../../src/setup/layout.ts';
 import type { Entry, MachineView } from '../../../src/setup/machine-view.ts';
-import { planMember } from '../../../src/setup/plan-member.ts';
+import { planDataDropIn, planMember } from '../../../src/setup/plan-member.ts';
 import { planProgram } from '../../../src/setup/plan-program.ts';
 import type { MachineRecord } from '../../../src/setup/record.ts';
 import { actionOf, type Step } from '../../../src/setup/steps.ts';
@@ -17,6 +17,7 @@ import { actionOf, type Step } from '../../../src/setup/steps.ts';
 const machineWith = (entries: Record<string, Entry>): MachineView => ({
   hasSystemd: true,
   entry: (path) => entries[path],
+  diskOf: () => '/',
   serviceUser: () => ({ uid: 900, gid: 900 }),
   isEnabled: () => false,
   isActive: () => false,
@@ -148,6 +149,27 @@ describe('the plan for the program', () => {
     assert.equal(
       actions({ ...linked, '/sbin/mount.ringfs': dangling })[0],
       `link /sbin/mount.ringfs to ${COMMAND}`,
+    );
+  });
+});
+
+describe('the sandbox of a server with another data directory', () => {
+  const writable = (data: string, disk: string, entries: Record<string, Entry> = {}): string | undefined => {
+    const [step] = planDataDropIn({ ...machineWith(entries), diskOf: () => disk }, data).steps;
+    return step?.kind === 'file' ? /^ReadWritePaths=(.*)$/m.exec(step.text)?.[1] : undefined;
+  };
+
+  it('opens the mount point of a data disk, but not a disk of the system', () => {
+    assert.equal(writable('/srv/disk/ringfs', '/srv/disk'), '/srv/disk');
+    assert.equal(writable('/srv/ringfs', '/'), '/srv/ringfs');
+    assert.equal(writable('/var/ringfs', '/var'), '/var/ringfs');
+  });
+
+  it('is renewed if it names only the directory', () => {
+    const text = dataDropInText('/srv/disk/ringfs', '/srv/disk/ringfs');
+    assert.equal(
+      writable('/srv/disk/ringfs', '/srv/disk', { [DATA_DROP_IN]: { kind: 'file', text } }),
+      '/srv/disk',
     );
   });
 });
