@@ -8,8 +8,8 @@ import { syncDirectorySync } from '../io/os/sync-directory.ts';
 import { CliError } from '../text/cli-error.ts';
 import type { DryRunFlags } from '../text/output.ts';
 import { printable, warn } from '../text/terminal-text.ts';
-import { COMMAND, DEFAULT_SERVER_DATA, PACKAGE_COMMAND } from './layout.ts';
-import { type Account, hasServiceGroup, thisMachine } from './machine-view.ts';
+import { DEFAULT_SERVER_DATA, PACKAGE_COMMAND } from './layout.ts';
+import { type Account, commandOf, hasServiceGroup, thisMachine } from './machine-view.ts';
 import {
   actionOf,
   type ClusterTask,
@@ -31,7 +31,10 @@ export function say(...lines: readonly string[]): void {
 }
 
 /** The path at which this machine has the command. */
-export const installedCommand = (): string => (fs.existsSync(COMMAND) ? COMMAND : PACKAGE_COMMAND);
+export function installedCommand(): string {
+  const command = commandOf(thisMachine());
+  return fs.existsSync(command) ? command : PACKAGE_COMMAND;
+}
 
 /** A fixed name, so that a repetition clears what an interruption has left. */
 const draftOf = (file: string): string => path.join(path.dirname(file), `.${path.basename(file)}.ringfs-new`);

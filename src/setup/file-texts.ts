@@ -73,9 +73,9 @@ export function isUnedited(text: string): boolean {
 }
 
 /** A unit of the Debian package, for another installation. `searchPath` leads to its Node.js. */
-export function unitText(packaged: string, searchPath: string | undefined): string {
+export function unitText(packaged: string, searchPath: string | undefined, command = COMMAND): string {
   const environment = searchPath === undefined ? '' : `Environment=${unitWord(`PATH=${searchPath}`)}\n`;
-  const body = packaged.replaceAll(PACKAGE_COMMAND, COMMAND);
+  const body = packaged.replaceAll(PACKAGE_COMMAND, command);
   return signed(body.replace('[Service]\n', (section) => section + environment));
 }
 

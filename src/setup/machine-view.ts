@@ -1,10 +1,20 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { mountOf, parseMountInfo } from '../../mount/mount-point.ts';
 import { programEnvironment } from '../../mount/system-programs.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
 import { type Database, idOf } from '../io/os/owner-names.ts';
+import { COMMAND, SPARE_COMMAND } from './layout.ts';
 import { SERVICE_USER } from './steps.ts';
 
 export type Entry =
@@ -26,6 +36,8 @@ export interface MachineView {
   entry(path: string): Entry | undefined;
   /** The mount point of the file system that has this path, or would get it. */
   diskOf(path: string): string;
+  /** Whether root can make or replace this name. */
+  canWrite(path: string): boolean;
   serviceUser(): Account | undefined;
   isEnabled(unit: string): boolean;
   /** Also while it starts, or waits for a restart. */
@@ -61,6 +73,19 @@ function diskOf(path: string): string {
   return mountOf(parseMountInfo(table), nearestOf(path))?.mountPoint ?? '/';
 }
 
+function canWrite(path: string): boolean {
+  try {
+    accessSync(nearestOf(dirname(path)), constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The place of the link to the program. */
+export const commandOf = (machine: MachineView): string =>
+  machine.entry(COMMAND) !== undefined || machine.canWrite(COMMAND) ? COMMAND : SPARE_COMMAND;
+
 export function thisMachine(): MachineView {
   // The test of sd_booted(3).
   const hasSystemd = existsSync('/run/systemd/system');
@@ -69,6 +94,7 @@ export function thisMachine(): MachineView {
     hasSystemd,
     entry,
     diskOf,
+    canWrite,
     serviceUser: () => {
       const [uid, gid] = [serviceId('passwd'), serviceId('group')];
       return uid === undefined || gid === undefined ? undefined : { uid, gid };

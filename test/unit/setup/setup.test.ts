@@ -10,7 +10,7 @@ import { invitationIn } from '../../../src/setup/invitation-input.ts';
 import { COMMAND, DATA_DROP_IN, HELPERS, serverFile } from '../../../src/setup/layout.ts';
 import type { Entry, MachineView } from '../../../src/setup/machine-view.ts';
 import { planDataDropIn, planMember } from '../../../src/setup/plan-member.ts';
-import { planProgram } from '../../../src/setup/plan-program.ts';
+import { type Plan, planProgram } from '../../../src/setup/plan-program.ts';
 import type { MachineRecord } from '../../../src/setup/record.ts';
 import { actionOf, type Step } from '../../../src/setup/steps.ts';
 
@@ -18,6 +18,7 @@ const machineWith = (entries: Record<string, Entry>): MachineView => ({
   hasSystemd: true,
   entry: (path) => entries[path],
   diskOf: () => '/',
+  canWrite: () => true,
   serviceUser: () => ({ uid: 900, gid: 900 }),
   isEnabled: () => false,
   isActive: () => false,
@@ -134,6 +135,27 @@ describe('the plan for the program', () => {
     assert.deepEqual([first.path, first.mode, first.text.split('\n')[0]], [file, 0o755, '#!/bin/sh']);
     assert.equal(planned('#!/bin/sh\nnew\n', first.text).length, 1);
     assert.equal(planned('#!/bin/sh\nnew\n', first.text.replace('/sh', '/bash')).length, 0);
+  });
+
+  const withReadOnly = (folders: RegExp, entries: Record<string, Entry> = {}): Plan =>
+    planProgram({ ...machineWith(entries), canWrite: (path) => !folders.test(path) }, npm, false);
+
+  it('leaves out the helpers where /sbin is read-only, and says so once', () => {
+    const { steps, notes } = withReadOnly(/^\/sbin/);
+    assert.deepEqual(steps.map(actionOf), [`link ${COMMAND} to ${npm.folder}/ringfs`, `write ${UNIT}`]);
+    assert.match(notes.join('\n'), /^\/sbin is read-only.*$/);
+  });
+
+  it('puts the command below /opt where /usr/local is read-only too', () => {
+    const [command, unit] = withReadOnly(/^\/(sbin|usr)/).steps;
+    assert.deepEqual(command, { kind: 'link', path: '/opt/bin/ringfs', target: `${npm.folder}/ringfs` });
+    assert.match(unit?.kind === 'file' ? unit.text : '', /^ExecStart=\/opt\/bin\/ringfs server$/m);
+  });
+
+  it('needs only /etc if the image of the system has the program, and else names that way', () => {
+    const { steps, notes } = withReadOnly(/^\/(?!etc)/, linked);
+    assert.deepEqual([steps.map(actionOf), notes], [[`write ${UNIT}`], []]);
+    assert.throws(() => withReadOnly(/^\/(?!etc)/), { hint: /ringfs install while you build the image/ });
   });
 
   it('gives units the command and the Node.js of the installation', () => {
