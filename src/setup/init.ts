@@ -6,7 +6,7 @@ import { CliError } from '../text/cli-error.ts';
 import { utcMinute } from '../text/local-time.ts';
 import { printSecret } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
-import { rankAddresses, thisNetwork, withPort } from './address.ts';
+import { rankAddresses, thisNetwork, warnOfFleeting, withPort } from './address.ts';
 import {
   becomeMember,
   CLUSTER_TIMEOUT_MS,
@@ -48,6 +48,7 @@ async function chooseAddress(): Promise<string> {
 async function newCluster(machine: MachineView, flags: SetupFlags): Promise<MachineRecord> {
   const { name, data, mount } = await checkNewMachine(machine, 'server', flags);
   const advertise = flags.advertise ?? (await chooseAddress());
+  warnOfFleeting(advertise);
   await whileListening(advertise, () => Promise.resolve());
   const server = { advertise, data, roles: ['meta', 'block'], rejoin: false };
   const key = newKeyFile(false);

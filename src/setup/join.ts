@@ -8,7 +8,7 @@ import { configDirectory } from '../io/os/config-directory.ts';
 import type { Invitation } from '../io/tls/invitation.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import { warn } from '../text/terminal-text.ts';
-import { addressTowards, withPort } from './address.ts';
+import { addressTowards, warnOfFleeting, withPort } from './address.ts';
 import { becomeMember, describe, planPreparation, prepare, resumed, tellState } from './become-member.ts';
 import { asSetup, checkNewMachine, requireNoSettings, type SetupFlags, whileListening } from './checks.ts';
 import { execute } from './execute.ts';
@@ -78,6 +78,7 @@ async function newcomer(
   const record = { state: 'asking', command: 'join', host: hostname(), role, name, servers, mount } as const;
   if (role === 'client') return record;
   const advertise = flags.advertise ?? withPort(await addressTowards(servers), DEFAULT_PORT);
+  warnOfFleeting(advertise);
   return { ...record, server: { advertise, data, roles: [], rejoin: false } };
 }
 

@@ -3,7 +3,13 @@ import { describe, it } from 'node:test';
 import { parse } from 'yaml';
 import { parseAdvertised, parseDirectory } from '../../../src/cli/definitions/setup.ts';
 import { withServers } from '../../../src/daemon/mount/start/servers.ts';
-import { defaultDeviceOf, type Network, rankAddresses } from '../../../src/setup/address.ts';
+import {
+  defaultDeviceOf,
+  fleetingAddressesOf,
+  lastingFor,
+  type Network,
+  rankAddresses,
+} from '../../../src/setup/address.ts';
 import { dataDropInText, serverText, unitText } from '../../../src/setup/file-texts.ts';
 import type { Installation } from '../../../src/setup/installation.ts';
 import { invitationIn } from '../../../src/setup/invitation-input.ts';
@@ -28,7 +34,13 @@ const link = (target: string, real: string | undefined = target): Entry => ({ ki
 describe('the address of a first server', () => {
   const best = (devices: Record<string, string>, more: Partial<Network> = {}): string | undefined => {
     const addresses = Object.entries(devices).map(([device, address]) => ({ device, address }));
-    return rankAddresses({ addresses, named: ['127.0.1.1'], defaultDevice: undefined, ...more })[0]?.address;
+    return rankAddresses({
+      addresses,
+      named: ['127.0.1.1'],
+      fleeting: [],
+      defaultDevice: undefined,
+      ...more,
+    })[0]?.address;
   };
 
   it('is never that of a bridge for containers, or of a link alone', () => {
@@ -57,11 +69,40 @@ describe('the address of a first server', () => {
     );
   });
 
+  it('is a temporary one only if the machine has no other', () => {
+    const [temporary, fleeting] = ['2001:db8::a', ['2001:db8::a']];
+    const more = { fleeting, named: [temporary], defaultDevice: 'eth0' };
+    assert.equal(best({ eth0: temporary, eth1: 'fd00::1' }, more), 'fd00::1');
+    assert.equal(best({ eth0: temporary }, more), temporary);
+  });
+
   it('follows the default route with the lowest metric', () => {
     const row = (device: string, metric: number, mask: string): string =>
       `${device}\t00000000\t0100000A\t0003\t0\t0\t${metric}\t${mask}\t0\t0\t0`;
     const routes = [row('tun0', 0, '00000080'), row('wlan0', 600, '00000000'), row('eth0', 100, '00000000')];
     assert.equal(defaultDeviceOf(routes.join('\n')), 'eth0');
+  });
+});
+
+describe('an IPv6 address that ends soon', () => {
+  it('is told by the flags of the kernel', () => {
+    const row = (last: string, flags: string): string =>
+      `20010db80000000000000000000000${last} 102 40 00 ${flags}     eth0`;
+    const table = [row('0a', '01'), row('0b', '80'), row('0c', '20'), row('0d', '00'), ''].join('\n');
+    assert.deepEqual(fleetingAddressesOf(table), ['2001:db8::a', '2001:db8::c']);
+  });
+
+  it('gives way, for a joining server, to a lasting one of its device and prefix', () => {
+    const source = '2001:db8::a';
+    const chosen = (...others: string[]): string => {
+      const own = [source, 'fe80::1', '10.0.0.1', ...others].map((address) => ({ device: 'eth0', address }));
+      const addresses = [{ device: 'eth1', address: '2001:db8::99' }, ...own];
+      return lastingFor(source, { addresses, named: [], fleeting: [source], defaultDevice: undefined });
+    };
+    assert.deepEqual(
+      [chosen('fd00::1', '2001:db8::1'), chosen('fd00::1'), chosen()],
+      ['2001:db8::1', 'fd00::1', source],
+    );
   });
 });
 
