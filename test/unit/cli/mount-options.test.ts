@@ -7,6 +7,7 @@ import { wantsKeeper } from '../../../src/cli/keeper-entry.ts';
 import { switchedOff } from '../../../src/client/meta/mechanisms.ts';
 import { commonOptions, conflictsWith } from '../../../src/daemon/mount/options/compare.ts';
 import {
+  droppedPromises,
   fromMountProgram,
   isHard,
   parseMountOptions,
@@ -183,6 +184,45 @@ describe('mount options', () => {
   ] as const) {
     it(`refuse ${text}`, () => assert.throws(() => parseMountOptions(text), cliError(pattern, 2)));
   }
+});
+
+describe('the options of NFS', () => {
+  const NEEDLESS = `nfsvers=3 vers=4.2 v4.1 minorversion=1 intr nointr rsize=8192 wsize=32k ac acregmin=0
+    acregmax=9 acdirmin=0 acdirmax=9 actimeo=0 nconnect=4 max_connect=2 rdirplus nordirplus sec=sys resvport
+    noresvport lookupcache=none nofsc proto=tcp tcp mountport=635 mountproto=udp mounthost=a mountvers=3
+    namlen=255 lock cto nocto acl local_lock=none clientaddr=10.0.0.1 addr=fd00::1 migration nomigration
+    nosoftreval xprtsec=none trunkdiscovery noalignwrite write=lazy`.split(/\s+/);
+  const REFUSED = `timeo=14 retrans=2 retry=5 softerr softreval sec=krb5 sec=sys:krb5p sec=none xprtsec=tls
+    proto=udp udp rdma port=2049 nolock local_lock=flock noac noacl fsc sync write=wait context=x`.split(
+    /\s+/,
+  );
+
+  it('mount if they only tune NFS, or ask for what holds anyway', () => {
+    assert.deepEqual(parseMountOptions(NEEDLESS.join(',')), DEFAULTS);
+  });
+
+  it('are refused with advice if they promise safety or change the meaning', () => {
+    for (const word of REFUSED) {
+      assert.throws(() => parseMountOptions(word), { message: `mount option ${word} is not supported` });
+    }
+    assert.throws(() => parseMountOptions('soft,timeo=14'), { hint: /tenths.*timeout=SECONDS/ });
+  });
+
+  it('hide no slip in an option of RingFS', () => {
+    assert.throws(() => parseMountOptions('lock=local'), { hint: /did you mean locks/ });
+  });
+
+  it('get one message, together with all other bad words', () => {
+    assert.throws(() => parseMountOptions('rsize=8192,bg,timeo=14,colour,cache=much,sec=krb5,timeo=14'), {
+      message: '4 mount options are refused: timeo=14, colour, cache=much, sec=krb5',
+      hint: /^.*tenths.*\n.*'colour'\n.*'much'.*\n.*Kerberos.*\n.*--help$/,
+      exitCode: 2,
+    });
+  });
+
+  it('get a warning if sloppy drops them', () => {
+    assert.match(droppedPromises('sloppy,vers=3,fast,sec=krb5').join('\n'), /^.*sec=krb5 is ignored.*$/);
+  });
 });
 
 describe('the options that mount(8) passes on', () => {

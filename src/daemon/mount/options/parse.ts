@@ -1,9 +1,10 @@
 import type { Squash } from '../../../client/vfs/squash/identity.ts';
 import { ANONYMOUS_ID } from '../../../core/access/person.ts';
-import { usageError } from '../../../text/cli-error.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
 import { adviceFor, spelledAs } from '../../../text/spelling.ts';
 import { warn } from '../../../text/terminal-text.ts';
 import { parseNamed } from '../../../text/values.ts';
+import { isNeedless, replacementOf } from './of-nfs.ts';
 import { MOUNT_OPTIONS, type OptionKey, type ParsedOptions } from './table.ts';
 
 /** Options of fstab(5) that every file system must accept. The first ones also exist with `no`. */
@@ -54,16 +55,16 @@ export function wordsOf(text: string): string[] {
     const rest = word.slice(name.length).replace(/[\r\n]+$/, '');
     return (spelledAs(name.trim(), NAMES) ?? name.trim()) + rest;
   });
-  return words.filter((word) => word !== '' && !GENERIC.has(word) && !FOREIGN.test(word));
+  return words.filter(
+    (word) => word !== '' && !GENERIC.has(word) && !FOREIGN.test(word) && !isNeedless(word),
+  );
 }
 
 function parseWord(word: string): [OptionKey, unknown] {
   const name = nameOf(word);
   const what = `mount option ${name}`;
-  if (name === 'sync') {
-    const advice = 'durable=always stores each file at its close; O_SYNC stores each write';
-    throw usageError(`${what} is not supported`, advice);
-  }
+  const replacement = replacementOf(name);
+  if (replacement !== undefined) throw usageError(`mount option ${word} is not supported`, replacement);
   if (!NAMES.includes(name)) {
     throw usageError(`unknown mount option '${name}'`, adviceFor(name, NAMES, 'options'));
   }
@@ -77,15 +78,51 @@ function parseWord(word: string): [OptionKey, unknown] {
   return [option.key, parseNamed(what, value, option.parse)];
 }
 
+/** Throws one usage error for all bad words, so that one edit can mend a line of fstab. */
+function parseWords(words: readonly string[]): Partial<ParsedOptions> {
+  const refused = new Map<string, CliError>();
+  const entries = words.flatMap((word) => {
+    try {
+      return [parseWord(word)];
+    } catch (error) {
+      if (!(error instanceof CliError)) throw error;
+      refused.set(word, error);
+      return [];
+    }
+  });
+  const errors = [...refused.values()];
+  if (errors[0] === undefined) return Object.fromEntries(entries);
+  if (errors.length === 1) throw errors[0];
+  // The hint for a word that resembles no option is the long list of all options.
+  const lines = errors.map(({ message, hint }) =>
+    hint === undefined || hint.startsWith('known ') ? message : `${message}: ${hint}`,
+  );
+  throw usageError(
+    `${errors.length} mount options are refused: ${[...refused.keys()].join(', ')}`,
+    [...lines, 'all options: ringfs mount --help'].join('\n  '),
+  );
+}
+
+/** mount(8) passes `sloppy` for its -s. For a remount, it passes what the kernel shows. */
+const ignoresUnknown = (words: readonly string[]): boolean =>
+  words.includes('sloppy') || words.includes('remount');
+
+/** A warning for each option that `sloppy` or `remount` drops, although its user relies on it. */
+export function droppedPromises(text: string): string[] {
+  const words = wordsOf(text);
+  return (ignoresUnknown(words) ? words : []).flatMap((word) => {
+    const replacement = replacementOf(nameOf(word));
+    return replacement === undefined ? [] : [`mount option ${word} is ignored: ${replacement}`];
+  });
+}
+
 /** Reads the text after -o. A later word overrides an earlier one. Throws a usage error. */
 export function parseMountOptions(text: string): ParsedOptions {
   const words = wordsOf(text);
-  // mount(8) passes `sloppy` for its -s. For a remount, it passes what the kernel shows.
-  const ignoresUnknown = words.includes('sloppy') || words.includes('remount');
   const read = words
-    .filter((word) => !ignoresUnknown || NAMES.includes(nameOf(word)))
+    .filter((word) => !ignoresUnknown(words) || NAMES.includes(nameOf(word)))
     .flatMap((word) => SHORTHANDS.get(word) ?? word);
-  const written = Object.fromEntries(read.map(parseWord)) as Partial<ParsedOptions>;
+  const written = parseWords(read);
   const given = { ...(written.timeoutMs !== undefined && { hard: false }), ...written };
   if (given.at === undefined) return { ...DEFAULT_OPTIONS, ...given };
   // Such a mount has only the old rights, so other users need the operator's word.

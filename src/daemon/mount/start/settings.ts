@@ -13,7 +13,7 @@ import { parseAddresses, parseMemory, parseNamed } from '../../../text/values.ts
 import type { MountOptions } from '../mount-client.ts';
 import { driverText } from '../mount-limits.ts';
 import { forbiddenChanges } from '../options/compare.ts';
-import { fromMountProgram, parseMountOptions, squashOf } from '../options/parse.ts';
+import { droppedPromises, fromMountProgram, parseMountOptions, squashOf } from '../options/parse.ts';
 import { localPath, MOUNT_OPTIONS } from '../options/table.ts';
 import { ownService } from '../systemd.ts';
 import { modeText } from '../write-mode.ts';
@@ -46,6 +46,7 @@ export interface MountSettings extends KeptSettings {
 export function withFlags(old: MountSettings, flags: MountFlags): MountSettings {
   const text = flags.mountHelper === true ? fromMountProgram(flags.options ?? '') : (flags.options ?? '');
   const given = parseMountOptions(text);
+  for (const warning of droppedPromises(text)) warn(warning);
   const words = [...old.options.split(','), ...text.split(',')];
   const paths = MOUNT_OPTIONS.filter(({ key, parse }) => parse === localPath && given[key] !== undefined);
   return {
