@@ -10,6 +10,8 @@ import { INHERITED_FD, runMountProgram } from './mount-program.ts';
  */
 
 export const NAMELESS_ADVICE = 'add this uid to /etc/passwd, or let root mount';
+export const APPARMOR_ADVICE =
+  'mount below your home, /mnt, /media or /tmp, or allow the directory in /etc/apparmor.d/local/fusermount3';
 
 export interface UserMount {
   /** The open device. */
@@ -63,10 +65,18 @@ export async function mountAsUser(directory: string, options: KernelMountOptions
     if (error.message.endsWith('could not determine username')) {
       throw new MountError('not-root', `${error.message}; ${NAMELESS_ADVICE}`);
     }
-    if (!error.message.endsWith('Operation not permitted')) throw error;
-    const advice = 'it must be setuid root, without no_new_privs, and a container needs --cap-add SYS_ADMIN';
-    throw new MountError('failed', `${error.message}; ${advice}`);
+    const advice = adviceOnRefusal(error.message);
+    throw advice === undefined ? error : new MountError('failed', `${error.message}; ${advice}`);
   }
+}
+
+/** `message` ends with the words of fusermount3. */
+export function adviceOnRefusal(message: string): string | undefined {
+  if (message.endsWith('mount failed: Permission denied')) {
+    return `AppArmor may forbid this place; ${APPARMOR_ADVICE}`;
+  }
+  if (!message.endsWith('Operation not permitted')) return undefined;
+  return 'it must be setuid root, without no_new_privs, and a container needs --cap-add SYS_ADMIN';
 }
 
 async function runFusermount(directory: string, options: KernelMountOptions): Promise<number> {

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { ifReadable } from './if-readable.ts';
 
-const readIfThere = (file: string): string => ifReadable(() => readFileSync(file, 'utf8')) ?? '';
+export const readIfThere = (file: string): string => ifReadable(() => readFileSync(file, 'utf8')) ?? '';
 
 const ancestorsOf = (group: string): string[] =>
   group === '/' ? [''] : [group, ...ancestorsOf(path.dirname(group))];
@@ -57,6 +57,19 @@ export function memoryLimit(
     .filter(({ bytes }) => Number.isSafeInteger(bytes))
     .sort((a, b) => a.bytes - b.bytes)[0];
 }
+
+/** The `memory.oom.group` that makes the kernel kill this process with all of its group. */
+export const groupKillSetting = (read = readIfThere): string | undefined =>
+  foldersOf('memory', read)
+    .map((folder) => `${folder}/memory.oom.group`)
+    .find((file) => read(file).startsWith('1'));
+
+/**
+ * Whether no limit is visible, although one may hold. Version 2 shows nothing above the root of a
+ * cgroup namespace. The true root has no `memory.max`.
+ */
+export const hidesMemoryLimits = (read = readIfThere): boolean =>
+  read('/sys/fs/cgroup/memory.max') !== '' && memoryLimit(read) === undefined;
 
 /** The `pids.max` that keeps a process from starting another one now. */
 export function exhaustedProcessLimit(pid: number): string | undefined {

@@ -11,10 +11,12 @@ import { clusterReport, type Target } from '../../../admin/health/cluster-report
 import { type Finding, failure, warning } from '../../../admin/health/finding.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
+import { readIfThere } from '../../../io/os/cgroups.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printJson } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import { confinementFindings } from './confinement-checks.ts';
 import { ownKernelFindings } from './kernel-checks.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
 import { mountFindings } from './mount-checks.ts';
@@ -35,6 +37,7 @@ export async function runDoctor(flags: FileFlags): Promise<void> {
     }
   };
   tell([nodeFinding(process.versions.node, engines.node), await fuseFinding(), ...ownKernelFindings()]);
+  tell(confinementFindings(readIfThere));
   tell(await diskFindings(existsSync(data) ? data : process.cwd(), () => timers.nowMs()));
   tell(await mountFindings(version));
   tell(await checkCluster(flags, data, version));
