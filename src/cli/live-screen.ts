@@ -15,8 +15,6 @@ const REST_OF_SCREEN = `${ESCAPE}J`;
 /** Raw mode delivers Escape, Ctrl-C and Ctrl-D as bytes. */
 const QUIT: readonly string[] = ['q', 'Q', '\u001b', '\u0003', '\u0004'];
 
-export const hasTerminal = (): boolean => process.stdout.isTTY && process.stdin.isTTY;
-
 /** `nextLines` must fit the terminal, and have no control characters of users. */
 export async function showLive(
   intervalMs: number,

@@ -11,7 +11,9 @@ import { retireClient, retireServer } from '../admin/retire.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import type { KeyRing } from '../io/tls/key-ring.ts';
 import { CliError } from '../text/cli-error.ts';
+import { typesYes } from '../text/confirm.ts';
 import type { DryRunFlags } from '../text/output.ts';
+import { hasTerminal, printable } from '../text/terminal-text.ts';
 import { CLUSTER_TIMEOUT_MS } from './become-member.ts';
 import { asSetup } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
@@ -21,9 +23,11 @@ import { type Leaving, type MountService, planLeave, waitsForStop } from './plan
 import { type MachineRecord, readRecord } from './record.ts';
 import { serverAnswers } from './services.ts';
 import { directoryIn, ownServer } from './settings.ts';
+import { actionOf, type Step } from './steps.ts';
 
 interface LeaveFlags extends DryRunFlags {
   readonly force?: boolean;
+  readonly yes?: boolean;
 }
 
 type Farewell = Leaving['record'];
@@ -138,6 +142,16 @@ function keysOf(file: string | undefined, needsCluster: boolean): KeyRing | unde
   }
 }
 
+/** Without a terminal, a script runs the command, and is not asked. Throws CliError. */
+async function confirm(steps: readonly Step[], { name }: Farewell, flags: LeaveFlags): Promise<void> {
+  if (flags.dryRun === true || flags.yes === true || !hasTerminal()) return;
+  // The only file that a leave writes is the record of its progress.
+  say(...steps.filter(({ kind }) => kind !== 'file').map((step) => `will ${actionOf(step)}`), '');
+  const how = flags.force === true ? ', without telling it' : '';
+  if (await typesYes(`This takes ${printable(name)} out of its cluster${how}.`)) return;
+  throw new CliError('nothing has changed');
+}
+
 async function tellEnd(record: Farewell, hasKey: boolean): Promise<void> {
   const { name, role, server, servers, leftFolder, isForced } = record;
   if (isForced === true) {
@@ -193,7 +207,9 @@ export const runLeave = (flags: LeaveFlags): Promise<void> =>
     const leaving = { record, mounts, serverAnswers: answers };
     const waits = waitsForStop(machine, leaving);
     const cluster = (): ClusterClient => new ClusterClient(record.servers, CLUSTER_TIMEOUT_MS);
-    await execute(planLeave(machine, leaving), flags, {
+    const steps = planLeave(machine, leaving);
+    await confirm(steps, record, flags);
+    await execute(steps, flags, {
       retire: async () => void (await retireServer(cluster(), name, {})),
       revoke: () => retireClient(cluster()),
     });

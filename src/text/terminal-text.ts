@@ -44,3 +44,5 @@ export function guardTerminal({ stdout, stderr }: Pick<NodeJS.Process, 'stdout' 
 
 /** Output with colours or moves of the cursor, which guardTerminal() lets pass. */
 export const withControls = (text: string): Uint8Array => Buffer.from(text);
+
+export const hasTerminal = (): boolean => process.stdout.isTTY && process.stdin.isTTY;

@@ -307,6 +307,13 @@ describe('ringfs leave', () => {
     await refuses(laptop, renamed, /joined on the host laptop, and this is copy/);
   });
 
+  it('shows its steps at a terminal, and changes nothing without a yes', async () => {
+    const before = await laptop.state();
+    const { code, stdout } = await laptop.attempt("echo no | script -qec 'ringfs leave' /dev/null");
+    assert.match(stdout, /will revoke the key of laptop.*type yes: .*nothing has changed/s);
+    assert.deepEqual([code, await laptop.state()], [1, before]);
+  });
+
   it('refuses while the mount is in use, and then revokes the key of a client', async () => {
     await refuses(laptop, `cd '${ODD}'; ringfs leave`, /in use|busy/);
     await laptop.attempt("RINGFS_FAILPOINT='revoke the key of laptop' ringfs leave");
@@ -321,7 +328,10 @@ describe('ringfs leave', () => {
   it('keeps the key and the data of the last server, which needs --force', async () => {
     await refuses(host2, 'ringfs leave', /--force/);
     invitations = [(await host2.run('ringfs invite server')).trim()];
-    assert.match(await host2.run('ringfs leave --force'), /was not told/);
+    assert.match(
+      await host2.run("echo yes | script -qec 'ringfs leave --force' /dev/null"),
+      /type yes: .*was not told/s,
+    );
     await host2.run(
       'test -s /etc/ringfs/left-*/cluster.key; test -s /srv/ring*/left-*/ringfs.json; rmdir /mnt/ringfs',
     );

@@ -1,11 +1,12 @@
-import { createInterface } from 'node:readline';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { erase } from '../../admin/erase.ts';
 import { type Hints, messageOf, withHints } from '../../admin/file-session.ts';
 import { FsError } from '../../base/errno.ts';
 import { type AskPurge, askingAs, type PurgeInfo, purge, purgeOwn } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
+import { typesYes } from '../../text/confirm.ts';
 import { formatBytes, numbered, printJson, printLines } from '../../text/output.ts';
+import { hasTerminal } from '../../text/terminal-text.ts';
 import type { PurgeFlags } from '../definitions/history.ts';
 import { keylessMount, treePathThrough } from '../keyless.ts';
 import { treePathOf } from './files/path-argument.ts';
@@ -113,13 +114,8 @@ function planLines(plan: PurgeInfo, { wait }: PurgeFlags): string[] {
 }
 
 async function isConfirmed({ json }: PurgeFlags): Promise<boolean> {
-  if (json === true || !process.stdin.isTTY || !process.stdout.isTTY) {
+  if (json === true || !hasTerminal()) {
     throw usageError('a purge cannot be undone; to do it, add --yes');
   }
-  process.stdout.write('This cannot be undone. To go on, type yes: ');
-  for await (const line of createInterface({ input: process.stdin })) {
-    process.stdin.pause();
-    return line.trim() === 'yes';
-  }
-  return false;
+  return await typesYes('This cannot be undone.');
 }

@@ -55,6 +55,7 @@ Examples:
 const LEAVE_HELP = `
 It unmounts, and waits until the other servers have all that this one stores. The key of a client
 is revoked. Settings and data are moved into folders named left-DATE, and the program stays.
+At a terminal, it first shows its steps, and asks.
 It needs root. Repeat it after an interruption, or stay after all with: ringfs join`;
 
 const INSTALL_HELP = `
@@ -98,6 +99,7 @@ export function addSetup(root: Command): void {
     .command('leave')
     .description('take this machine out of its cluster')
     .option('--force', 'leave without asking the cluster, as its last server or when it is gone')
+    .option('-y, --yes', 'do not ask at a terminal')
     .addOption(dryRun())
     .addHelpText('after', LEAVE_HELP)
     .action(lazily(() => import('../../setup/leave.ts'), 'runLeave'));

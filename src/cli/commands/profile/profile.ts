@@ -7,10 +7,10 @@ import { userName } from '../../../io/os/owner-names.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
-import { jsonText, warn } from '../../../text/terminal-text.ts';
+import { hasTerminal, jsonText, warn } from '../../../text/terminal-text.ts';
 import { abortedAfter, stopSignal } from '../../../text/until-signal.ts';
 import type { ProfileFlags } from '../../definitions/diagnosis.ts';
-import { hasTerminal, showLive } from '../../live-screen.ts';
+import { showLive } from '../../live-screen.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
 
 /** A long profile fetches its parts this often, so an unmount loses little of it. */

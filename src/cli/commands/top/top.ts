@@ -12,9 +12,9 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { timeText } from '../../../text/local-time.ts';
 import { printJson, write } from '../../../text/output.ts';
-import { printable, withControls } from '../../../text/terminal-text.ts';
+import { hasTerminal, printable, withControls } from '../../../text/terminal-text.ts';
 import type { TopFlags } from '../../definitions/diagnosis.ts';
-import { hasTerminal, showLive } from '../../live-screen.ts';
+import { showLive } from '../../live-screen.ts';
 import { refusesAll } from '../status.ts';
 import { frame, type TopSample } from './frame.ts';
 
