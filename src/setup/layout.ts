@@ -10,7 +10,7 @@ export const DEFAULT_SERVER_DATA = '/var/lib/ringfs';
 export const PROGRAMS = '/opt/ringfs';
 /** The only pointer to the folder of the program. Units and helpers go through it. */
 export const COMMAND = '/usr/local/bin/ringfs';
-/** Takes the place of COMMAND where /usr/local is read-only. Flatcar has this folder in its PATH. */
+/** Takes the place of COMMAND where /usr/local is read-only. Flatcar has /opt/bin in its PATH. */
 export const SPARE_COMMAND = '/opt/bin/ringfs';
 /** The units in packaging/systemd name this path. */
 export const PACKAGE_COMMAND = '/usr/bin/ringfs';

@@ -216,11 +216,11 @@ describe("the server's disk", () => {
 
   it('may need the network, and the server still comes before the mounts of fstab', async () => {
     await run(`systemctl stop ringfs-server; mv ${DATA} /srv/disk; mkdir ${DATA} '/mnt/a b-c'
-      echo '/srv/disk ${DATA} none bind,_netdev 0 0' >>/etc/fstab
+      sed -i /mnt.table/d /etc/fstab; echo '/srv/disk ${DATA} none bind,_netdev 0 0' >>/etc/fstab
       printf '%s\\n' 'host1:7400 /mnt/a\\040b-c ringfs _netdev,noauto 0 0' 'host1:7400 /mnt/early ringfs noauto 0 0' >>/etc/fstab`);
     await machine.reboot();
     await machine.until(`systemctl is-active ringfs-server; cat ${MAIN}/file`);
-    assert.doesNotMatch(await run('journalctl -o cat'), /ordering cycle/);
+    await run("! journalctl -o cat | grep 'ordering cycle'");
     await run("systemctl show -P After '/mnt/a b-c' | grep ringfs-server");
     await run('! systemctl show -P After /mnt/early | grep ringfs-server');
   });
