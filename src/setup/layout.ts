@@ -10,10 +10,13 @@ export const DEFAULT_SERVER_DATA = '/var/lib/ringfs';
 export const PROGRAMS = '/opt/ringfs';
 /** The only pointer to the folder of the program. Units and helpers go through it. */
 export const COMMAND = '/usr/local/bin/ringfs';
+/** Takes the place of COMMAND where /usr/local is read-only. Flatcar has /opt/bin in its PATH. */
+export const SPARE_COMMAND = '/opt/bin/ringfs';
 /** The units in packaging/systemd name this path. */
 export const PACKAGE_COMMAND = '/usr/bin/ringfs';
 export const PACKAGE_FOLDER = '/usr/lib/ringfs';
 export const UNITS = '/etc/systemd/system';
+export const GENERATORS = '/etc/systemd/system-generators';
 export const SERVER_UNIT = 'ringfs-server.service';
 export const DATA_DROP_IN = `${UNITS}/${SERVER_UNIT}.d/ringfs-data.conf`;
 

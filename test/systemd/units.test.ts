@@ -211,6 +211,34 @@ describe('a line of fstab', () => {
   });
 });
 
+describe("the server's disk", () => {
+  const DATA = '/var/lib/ringfs';
+
+  it('may need the network, and the server still comes before the mounts of fstab', async () => {
+    await run(`systemctl stop ringfs-server; mv ${DATA} /srv/disk; mkdir ${DATA} '/mnt/a b-c'
+      sed -i /mnt.table/d /etc/fstab; echo '/srv/disk ${DATA} none bind,_netdev 0 0' >>/etc/fstab
+      printf '%s\\n' 'host1:7400 /mnt/a\\040b-c ringfs _netdev,noauto 0 0' 'host1:7400 /mnt/early ringfs noauto 0 0' >>/etc/fstab`);
+    await machine.reboot();
+    await machine.until(`systemctl is-active ringfs-server; cat ${MAIN}/file`);
+    await run("! journalctl -o cat | grep 'ordering cycle'");
+    await run("systemctl show -P After '/mnt/a b-c' | grep ringfs-server");
+    await run('! systemctl show -P After /mnt/early | grep ringfs-server');
+  });
+
+  it('leaves the sandbox at its unmount, and returns at its mount', async () => {
+    const isInSandbox = 'grep /srv/disk /proc/$(systemctl show -P MainPID ringfs-server)/mountinfo';
+    await run(`${isInSandbox}; umount -l ${DATA}`);
+    await run(`! ${isInSandbox}`);
+    await run(`mount ${DATA}`);
+    await machine.until(`echo again >${MAIN}/file; sync ${MAIN}/file`);
+  });
+
+  it("gets the server's user as its owner at a start", async () => {
+    await run(`systemctl stop ringfs-server; chown -R root: ${DATA}; systemctl start ringfs-server`);
+    assert.equal(await run(`find ${DATA} ! -user ringfs`), '');
+  });
+});
+
 describe('the plugin for Docker', () => {
   it("makes a volume in its mount, with the package's own Node.js", async () => {
     const call =

@@ -3,20 +3,28 @@ import { describe, it } from 'node:test';
 import { parse } from 'yaml';
 import { parseAdvertised, parseDirectory } from '../../../src/cli/definitions/setup.ts';
 import { withServers } from '../../../src/daemon/mount/start/servers.ts';
-import { defaultDeviceOf, type Network, rankAddresses } from '../../../src/setup/address.ts';
-import { serverText, unitText } from '../../../src/setup/file-texts.ts';
+import {
+  defaultDeviceOf,
+  fleetingAddressesOf,
+  lastingFor,
+  type Network,
+  rankAddresses,
+} from '../../../src/setup/address.ts';
+import { dataDropInText, serverText, unitText } from '../../../src/setup/file-texts.ts';
 import type { Installation } from '../../../src/setup/installation.ts';
 import { invitationIn } from '../../../src/setup/invitation-input.ts';
-import { COMMAND, HELPERS, serverFile } from '../../../src/setup/layout.ts';
+import { COMMAND, DATA_DROP_IN, HELPERS, serverFile } from '../../../src/setup/layout.ts';
 import type { Entry, MachineView } from '../../../src/setup/machine-view.ts';
-import { planMember } from '../../../src/setup/plan-member.ts';
-import { planProgram } from '../../../src/setup/plan-program.ts';
+import { planDataDropIn, planMember } from '../../../src/setup/plan-member.ts';
+import { type Plan, planProgram } from '../../../src/setup/plan-program.ts';
 import type { MachineRecord } from '../../../src/setup/record.ts';
-import { actionOf } from '../../../src/setup/steps.ts';
+import { actionOf, type Step } from '../../../src/setup/steps.ts';
 
 const machineWith = (entries: Record<string, Entry>): MachineView => ({
   hasSystemd: true,
   entry: (path) => entries[path],
+  diskOf: () => '/',
+  canWrite: () => true,
   serviceUser: () => ({ uid: 900, gid: 900 }),
   isEnabled: () => false,
   isActive: () => false,
@@ -26,7 +34,13 @@ const link = (target: string, real: string | undefined = target): Entry => ({ ki
 describe('the address of a first server', () => {
   const best = (devices: Record<string, string>, more: Partial<Network> = {}): string | undefined => {
     const addresses = Object.entries(devices).map(([device, address]) => ({ device, address }));
-    return rankAddresses({ addresses, named: ['127.0.1.1'], defaultDevice: undefined, ...more })[0]?.address;
+    return rankAddresses({
+      addresses,
+      named: ['127.0.1.1'],
+      fleeting: [],
+      defaultDevice: undefined,
+      ...more,
+    })[0]?.address;
   };
 
   it('is never that of a bridge for containers, or of a link alone', () => {
@@ -55,11 +69,40 @@ describe('the address of a first server', () => {
     );
   });
 
+  it('is a temporary one only if the machine has no other', () => {
+    const [temporary, fleeting] = ['2001:db8::a', ['2001:db8::a']];
+    const more = { fleeting, named: [temporary], defaultDevice: 'eth0' };
+    assert.equal(best({ eth0: temporary, eth1: 'fd00::1' }, more), 'fd00::1');
+    assert.equal(best({ eth0: temporary }, more), temporary);
+  });
+
   it('follows the default route with the lowest metric', () => {
     const row = (device: string, metric: number, mask: string): string =>
       `${device}\t00000000\t0100000A\t0003\t0\t0\t${metric}\t${mask}\t0\t0\t0`;
     const routes = [row('tun0', 0, '00000080'), row('wlan0', 600, '00000000'), row('eth0', 100, '00000000')];
     assert.equal(defaultDeviceOf(routes.join('\n')), 'eth0');
+  });
+});
+
+describe('an IPv6 address that ends soon', () => {
+  it('is told by the flags of the kernel', () => {
+    const row = (last: string, flags: string): string =>
+      `20010db80000000000000000000000${last} 102 40 00 ${flags}     eth0`;
+    const table = [row('0a', '01'), row('0b', '80'), row('0c', '20'), row('0d', '00'), ''].join('\n');
+    assert.deepEqual(fleetingAddressesOf(table), ['2001:db8::a', '2001:db8::c']);
+  });
+
+  it('gives way, for a joining server, to a lasting one of its device and prefix', () => {
+    const source = '2001:db8::a';
+    const chosen = (...others: string[]): string => {
+      const own = [source, 'fe80::1', '10.0.0.1', ...others].map((address) => ({ device: 'eth0', address }));
+      const addresses = [{ device: 'eth1', address: '2001:db8::99' }, ...own];
+      return lastingFor(source, { addresses, named: [], fleeting: [source], defaultDevice: undefined });
+    };
+    assert.deepEqual(
+      [chosen('fd00::1', '2001:db8::1'), chosen('fd00::1'), chosen()],
+      ['2001:db8::1', 'fd00::1', source],
+    );
   });
 });
 
@@ -122,6 +165,40 @@ describe('the plan for the program', () => {
     assert.deepEqual(actions({ ...linked, [UNIT]: link('/dev/null') }), []);
   });
 
+  it('writes a generator as a program, and renews it unless it was edited', () => {
+    const file = '/etc/systemd/system-generators/a-generator';
+    const planned = (script: string, text?: string): readonly Step[] => {
+      const entries = { ...linked, ...(text !== undefined && { [file]: { kind: 'file', text } as const }) };
+      return planProgram(machineWith(entries), { ...npm, units: { 'a-generator': script } }, true).steps;
+    };
+    const [first] = planned('#!/bin/sh\nold\n');
+    assert.ok(first?.kind === 'file');
+    assert.deepEqual([first.path, first.mode, first.text.split('\n')[0]], [file, 0o755, '#!/bin/sh']);
+    assert.equal(planned('#!/bin/sh\nnew\n', first.text).length, 1);
+    assert.equal(planned('#!/bin/sh\nnew\n', first.text.replace('/sh', '/bash')).length, 0);
+  });
+
+  const withReadOnly = (folders: RegExp, entries: Record<string, Entry> = {}): Plan =>
+    planProgram({ ...machineWith(entries), canWrite: (path) => !folders.test(path) }, npm, false);
+
+  it('leaves out the helpers where /sbin is read-only, and says so once', () => {
+    const { steps, notes } = withReadOnly(/^\/sbin/);
+    assert.deepEqual(steps.map(actionOf), [`link ${COMMAND} to ${npm.folder}/ringfs`, `write ${UNIT}`]);
+    assert.match(notes.join('\n'), /^\/sbin is read-only.*$/);
+  });
+
+  it('puts the command below /opt where /usr/local is read-only too', () => {
+    const [command, unit] = withReadOnly(/^\/(sbin|usr)/).steps;
+    assert.deepEqual(command, { kind: 'link', path: '/opt/bin/ringfs', target: `${npm.folder}/ringfs` });
+    assert.match(unit?.kind === 'file' ? unit.text : '', /^ExecStart=\/opt\/bin\/ringfs server$/m);
+  });
+
+  it('needs only /etc if the image of the system has the program, and else names that way', () => {
+    const { steps, notes } = withReadOnly(/^\/(?!etc)/, linked);
+    assert.deepEqual([steps.map(actionOf), notes], [[`write ${UNIT}`], []]);
+    assert.throws(() => withReadOnly(/^\/(?!etc)/), { hint: /ringfs install while you build the image/ });
+  });
+
   it('gives units the command and the Node.js of the installation', () => {
     assert.match(
       unitText(PACKAGED, '/opt/my 100%/bin:/bin'),
@@ -135,6 +212,27 @@ describe('the plan for the program', () => {
     assert.equal(
       actions({ ...linked, '/sbin/mount.ringfs': dangling })[0],
       `link /sbin/mount.ringfs to ${COMMAND}`,
+    );
+  });
+});
+
+describe('the sandbox of a server with another data directory', () => {
+  const writable = (data: string, disk: string, entries: Record<string, Entry> = {}): string | undefined => {
+    const [step] = planDataDropIn({ ...machineWith(entries), diskOf: () => disk }, data).steps;
+    return step?.kind === 'file' ? /^ReadWritePaths=(.*)$/m.exec(step.text)?.[1] : undefined;
+  };
+
+  it('opens the mount point of a data disk, but not a disk of the system', () => {
+    assert.equal(writable('/srv/disk/ringfs', '/srv/disk'), '/srv/disk');
+    assert.equal(writable('/srv/ringfs', '/'), '/srv/ringfs');
+    assert.equal(writable('/var/ringfs', '/var'), '/var/ringfs');
+  });
+
+  it('is renewed if it names only the directory', () => {
+    const text = dataDropInText('/srv/disk/ringfs', '/srv/disk/ringfs');
+    assert.equal(
+      writable('/srv/disk/ringfs', '/srv/disk', { [DATA_DROP_IN]: { kind: 'file', text } }),
+      '/srv/disk',
     );
   });
 });
