@@ -1,6 +1,6 @@
-import { defined } from '../base/assert.ts';
+import { assert, defined } from '../base/assert.ts';
 import { forEachLimited, TaskGroup } from '../base/async.ts';
-import { fromHex } from '../base/bytes.ts';
+import { totalLength } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BlockUploader } from '../client/tree/block-uploader.ts';
 import type { Commit } from '../client/tree/op-queue.ts';
@@ -13,6 +13,7 @@ import type { BlockUses } from './block-uses.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf } from './repository.ts';
 import { type Packs, SmallFiles, type SmallFilesComponents } from './small-files.ts';
+import { Substitutes } from './substitutes.ts';
 
 export interface BlockRestorerComponents extends Omit<SmallFilesComponents, 'blockOf'> {
   /** As it is, without encrypting it. */
@@ -35,12 +36,14 @@ export class BlockRestorer {
   readonly #puts = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
   readonly #uploader: BlockUploader;
   readonly #small: SmallFiles;
+  readonly #substitutes: Substitutes;
   /** The packs of the commit under way. The leader may ask for them again. */
   #packs: readonly HashedBlock[] = [];
 
   constructor(components: BlockRestorerComponents) {
     this.#c = components;
     const { present: meta, uid } = components;
+    this.#substitutes = new Substitutes(components.repository.index.listings.scratch);
     this.#small = new SmallFiles({
       ...components,
       blockOf: (extent, path, known) => naming(path, this.#blockOf(extent, known)),
@@ -57,8 +60,10 @@ export class BlockRestorer {
    * `size` is that of the file.
    */
   async prepare(extents: readonly Extent[], path: Uint8Array, size: number): Promise<void> {
-    for (const [id, uses] of extentsByBlock(extents)) {
-      if (this.#small.takes(uses, path, uses.length === extents.length ? size : undefined)) continue;
+    const others = this.#small.take(extents, path, size);
+    // A commit keeps the content that it has rewritten in memory.
+    if (this.#c.encrypt !== undefined) this.uncommittedBytes += totalLength(extents) - totalLength(others);
+    for (const [id, uses] of extentsByBlock(others)) {
       if (this.#uploader.has(id)) continue;
       this.uncommittedBytes += uses[0]!.blockLength;
       await this.#puts.start(() => naming(path, this.#uploader.track(id, this.#put(id, uses[0]!))));
@@ -78,13 +83,13 @@ export class BlockRestorer {
   async commit(ops: readonly Op[], packs?: Packs): ReturnType<Commit> {
     await this.#puts.finish();
     this.#packs = packs?.blocks ?? [];
-    // A trimmed block is tracked under its name in the backup.
+    // A substitute is tracked under its name in the backup.
     const tracked: Extent[] = [];
     const placed = withExtents(ops, (extents) =>
       extents.flatMap((extent) => {
         const packed = packs?.places.get(extent);
         tracked.push(...(packed ?? [extent]));
-        return packed ?? this.#inTrimmed(extent);
+        return packed ?? this.#inRing(extent);
       }),
     );
     return await this.#uploader.commit(placed, tracked);
@@ -106,23 +111,30 @@ export class BlockRestorer {
   }
 
   /** The same extent with the block that the ring has. */
-  #inTrimmed(extent: Extent): Extent {
-    if (this.uses === undefined || extent.blockId.length === 0) return extent;
+  #inRing(extent: Extent): Extent {
+    const encrypts = this.#c.encrypt !== undefined;
+    if (extent.blockId.length === 0) {
+      assert(!encrypts, 'an encrypted cluster gets no plain bytes');
+      return extent;
+    }
     const id = idOf(extent.blockId);
-    const blockOffset = this.uses.rangesOf(id)?.placeOf(extent);
-    if (blockOffset === undefined) return extent;
-    return { ...extent, ...defined(this.uses.trimmedOf(id), 'a trimmed block'), blockOffset };
+    const used = this.uses?.rangesOf(id);
+    if (used === undefined && !encrypts) return extent;
+    const blockOffset = used?.placeOf(extent) ?? extent.blockOffset;
+    return { ...extent, ...defined(this.#substitutes.get(id), 'a substitute'), blockOffset };
   }
 
   /** Resolves with the index that was known before. */
   async #put(id: BlockId, extent: Extent): Promise<number> {
-    const { repository, present, put } = this.#c;
+    const { repository, present, put, encrypt } = this.#c;
     const uploadedAt = present.seenIndex();
     let block = await this.#blockOf(extent);
     const used = this.uses?.rangesOf(id);
-    if (used !== undefined) {
-      block = repository.blockOf(used.trim(repository.contentOf(block)));
-      this.uses?.setTrimmed(id, { blockId: fromHex(block.id), blockLength: block.data.length });
+    if (used !== undefined || encrypt !== undefined) {
+      const whole = repository.contentOf(block);
+      const content = used?.trim(whole) ?? whole;
+      block = encrypt?.(content) ?? repository.blockOf(content);
+      this.#substitutes.set(id, block);
     }
     await put(block);
     return uploadedAt;

@@ -1,5 +1,3 @@
-import { defined } from '../base/assert.ts';
-import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BLOCK_ID_BYTES } from '../base/limits.ts';
 import { LruMap } from '../base/lru-map.ts';
@@ -11,12 +9,10 @@ import { Bits, Words } from './scratch/scratch.ts';
 
 /** The files of a pack are near each other in a tree, so few blocks are needed at a time. */
 const CACHED_BLOCKS_MAX = 256;
-/** The fields of a partly used block. Both rows are counted from 1, and 0 is none. */
-const [LENGTH, LAST_USE, TRIMMED_ROW, FIELDS] = [0, 1, 2, 3];
+/** The fields of a partly used block. Uses are counted from 1, and 0 is none. */
+const [LENGTH, LAST_USE, FIELDS] = [0, 1, 2];
 /** The words of a use. */
 const [OFFSET, USED, EARLIER_USE, USE_WORDS] = [0, 1, 2, 3];
-
-type Place = Pick<Extent, 'blockId' | 'blockLength'>;
 
 /** Collects the extents of many files in a scratch, and finds the blocks that they use in part. */
 export class BlockUses {
@@ -26,8 +22,6 @@ export class BlockUses {
   readonly #partly: KeyTable;
   readonly #uses: Words;
   #useCount = 0;
-  /** Trimmed blocks, with their lengths. */
-  readonly #trimmed: KeyTable;
   readonly #cached = new LruMap<BlockId, { readonly used: UsedRanges | undefined }>(CACHED_BLOCKS_MAX);
 
   constructor(listings: Listings) {
@@ -36,7 +30,6 @@ export class BlockUses {
     this.#whole = new Bits(scratch);
     this.#partly = new KeyTable(scratch, BLOCK_ID_BYTES, FIELDS);
     this.#uses = new Words(scratch);
-    this.#trimmed = new KeyTable(scratch, BLOCK_ID_BYTES, 1);
   }
 
   /** All extents must be added before the first question. */
@@ -65,19 +58,6 @@ export class BlockUses {
     const used = this.#rangesAt(row, id);
     this.#cached.set(id, { used });
     return used;
-  }
-
-  /** Notes the block that takes the place of a partly used one. */
-  setTrimmed(id: BlockId, { blockId, blockLength }: Place): void {
-    const row = this.#trimmed.append(blockId);
-    this.#trimmed.set(row, LENGTH, blockLength);
-    this.#partly.set(defined(this.#rowOf(id), 'a partly used block'), TRIMMED_ROW, row + 1);
-  }
-
-  trimmedOf(id: BlockId): Place | undefined {
-    const row = this.#partly.get(defined(this.#rowOf(id), 'a partly used block'), TRIMMED_ROW) - 1;
-    if (row < 0) return undefined;
-    return { blockId: fromHex(this.#trimmed.keyOf(row)), blockLength: this.#trimmed.get(row, LENGTH) };
   }
 
   #rowOf(id: Key): number | undefined {

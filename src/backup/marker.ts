@@ -42,12 +42,9 @@ export async function readMarker(store: ObjectStore): Promise<Marker | undefined
   );
 }
 
-/**
- * Blocks go in and out as they are, so both sides need the same content key. Throws BackupError.
- */
+/** Encrypted blocks go in and out as they are, so both sides need their key. Throws BackupError. */
 export function checkContentKey({ contentKey }: Marker, ofCluster: string): void {
-  if (contentKey === ofCluster) return;
-  if (contentKey === '') throw new BackupError('the cluster is encrypted, and these backups are not');
+  if (contentKey === '' || contentKey === ofCluster) return;
   throw new BackupError(
     `these backups are encrypted, and the cluster ${ofCluster === '' ? 'is not' : 'has another content key'}`,
     'start a new cluster with the key file of the old one',
@@ -102,6 +99,12 @@ export async function checkClaim(
       }
     }
   } else {
+    if (marker.contentKey === '' && own.contentKey !== '') {
+      throw new BackupError(
+        'the cluster is encrypted, and these backups are not',
+        'name a new, empty place for the backups of this cluster',
+      );
+    }
     if (marker.identity !== own.identity && !adopts) {
       throw new BackupError(
         'it has the backups of another cluster',

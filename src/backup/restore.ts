@@ -28,7 +28,7 @@ import { TreeRestorer, type TreeRestorerComponents } from './tree-restorer.ts';
 const [BUILDING, READY, PARTIAL] = [fromBinary('building'), fromBinary('ready'), fromBinary('partial')];
 
 export type RestoreComponents = Omit<TreeRestorerComponents, 'queue' | 'blocks'> &
-  Pick<BlockRestorerComponents, 'put' | 'sealing'> & { readonly owner: Owner };
+  Pick<BlockRestorerComponents, 'put' | 'sealing' | 'encrypt'> & { readonly owner: Owner };
 
 /**
  * Restores an entry of a backup. With `onDamage`, it goes on past damage in a directory. Blocks are

@@ -9,6 +9,7 @@ import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import type { Sealing } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { MetaService } from '../ports/meta-service.ts';
+import { type Encrypt, PlainContent, type PlainContentComponents } from './plain-content.ts';
 import type { Repository } from './repository.ts';
 
 export interface SmallFilesComponents {
@@ -16,12 +17,9 @@ export interface SmallFilesComponents {
   readonly present: MetaService;
   /** Present if the cluster is encrypted. */
   readonly sealing?: Sealing | undefined;
-  /** Checks the block of an extent, and reads it unless it is `known`. */
-  readonly blockOf: (
-    extent: Extent,
-    path: Uint8Array,
-    known: HashedBlock | undefined,
-  ) => Promise<HashedBlock>;
+  /** Present if the cluster is encrypted, and the backup is not. */
+  readonly encrypt?: Encrypt | undefined;
+  readonly blockOf: PlainContentComponents['blockOf'];
 }
 
 export interface Packs {
@@ -50,31 +48,51 @@ export class SmallFiles {
   readonly #loose = new WeakMap<Extent, Uint8Array>();
   /** Extents of whole encrypted files, which become sealed pieces. */
   readonly #unsealed = new WeakMap<Extent, { readonly path: Uint8Array; readonly all: readonly Extent[] }>();
+  readonly #plain: PlainContent | undefined;
 
   constructor(components: SmallFilesComponents) {
+    const { encrypt } = components;
     this.#c = components;
+    this.#plain = encrypt && new PlainContent({ ...components, encrypt });
+  }
+
+  /**
+   * Takes the extents of one operation that `packsOf` will place, and returns the others. `size` is
+   * that of the file.
+   */
+  take(extents: readonly Extent[], path: Uint8Array, size: number): Extent[] {
+    if (this.#plain !== undefined) return this.#plain.take(extents, path, this.#seals(extents, size));
+    return [...extentsByBlock(extents).values()]
+      .filter((uses) => !this.#takes(uses, path, uses.length === extents.length ? size : undefined))
+      .flat();
+  }
+
+  /** Whether these extents are a whole small file, and the cluster can have it as sealed pieces. */
+  #seals(extents: readonly Extent[], size: number | undefined): boolean {
+    const { sealing, present } = this.#c;
+    const isWhole = totalLength(extents) === size && size <= PACKED_FILE_BYTES_MAX;
+    return isWhole && sealing !== undefined && knownLevel(present.stamp) >= LEVEL.sealedPieces;
   }
 
   /**
    * Whether `packsOf` will place these extents of one block and one file, so that the ring does not
    * need the block. `size` is that of the file, if its operation has no other extents.
    */
-  takes(extents: readonly Extent[], path: Uint8Array, size: number | undefined): boolean {
-    const { sealing, present } = this.#c;
+  #takes(extents: readonly Extent[], path: Uint8Array, size: number | undefined): boolean {
     if (extents[0]!.blockLength > PACKED_FILE_BYTES_MAX) return false;
-    if (sealing === undefined) {
+    if (this.#c.sealing === undefined) {
       if (!isLoose(extents)) return false;
       for (const extent of extents) this.#loose.set(extent, path);
       return true;
     }
-    const isWhole = totalLength(extents) === size && size <= PACKED_FILE_BYTES_MAX;
-    if (!isWhole || knownLevel(present.stamp) < LEVEL.sealedPieces) return false;
+    if (!this.#seals(extents, size)) return false;
     for (const extent of extents) this.#unsealed.set(extent, { path, all: extents });
     return true;
   }
 
   /** `extents` are those of one commit. Throws DamageError and ObjectStoreError. */
   async packsOf(extents: readonly Extent[]): Promise<Packs> {
+    if (this.#plain !== undefined) return await this.#encrypted(this.#plain, extents);
     const { repository, blockOf } = this.#c;
     const places: Packs['places'] = new Map();
     const members: Member[] = [];
@@ -96,20 +114,37 @@ export class SmallFiles {
     return { blocks: joined(members), places };
   }
 
-  /** The pieces of the files in one block. Those that are too small for a pack stay inline. */
+  async #encrypted(plain: PlainContent, extents: readonly Extent[]): Promise<Packs> {
+    const places: Packs['places'] = new Map();
+    const members: Member[] = [];
+    const blocks: HashedBlock[] = [];
+    await plain.rewrite(extents, {
+      seal: (all, content) => members.push(...this.#pieces(all, content, places)),
+      move: (block, moved) => {
+        blocks.push(block);
+        for (const [extent, place] of moved) places.set(extent, [place]);
+      },
+    });
+    return { blocks: [...blocks, ...joined(members)], places };
+  }
+
+  /** The pieces of the files in one block. */
   #sealed(content: Uint8Array, uses: readonly Extent[], places: Packs['places']): Member[] {
     const members: Member[] = [];
     for (const use of uses) {
       const { all } = this.#unsealed.get(use)!;
-      places.set(use, []);
       if (use !== all[0]) continue;
       const parts = all.map(({ blockOffset, length }) => content.subarray(blockOffset, blockOffset + length));
-      const pieces = smallExtents(this.#c, concatBytes(parts));
-      places.set(use, pieces);
-      if (!belongsInPack(pieces[0]!)) continue;
-      for (const piece of pieces) members.push({ data: piece.inline, extents: [piece] });
+      members.push(...this.#pieces(all, concatBytes(parts), places));
     }
     return members;
+  }
+
+  /** Replaces `all` extents of a file. Pieces that are too small for a pack stay inline. */
+  #pieces(all: readonly Extent[], content: Uint8Array, places: Packs['places']): Member[] {
+    const pieces = smallExtents(this.#c, content);
+    for (const extent of all) places.set(extent, extent === all[0] ? pieces : []);
+    return belongsInPack(pieces[0]!) ? pieces.map((piece) => ({ data: piece.inline, extents: [piece] })) : [];
   }
 }
 

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { type CreateComponents, createBackup } from '../../../src/backup/create.ts';
 import { type Backup, hasForeignBytes, readManifests } from '../../../src/backup/manifests.ts';
 import type { Marker } from '../../../src/backup/marker.ts';
+import type { Encrypt } from '../../../src/backup/plain-content.ts';
 import { prune } from '../../../src/backup/prune.ts';
 import { Repository } from '../../../src/backup/repository.ts';
 import { restore } from '../../../src/backup/restore.ts';
@@ -37,6 +38,8 @@ export class BackupSite {
   readonly restored = new Map<BlockId, HashedBlock>();
   /** Without it, a restore treats an encrypted cluster as one of level 6. */
   sealing: Sealing | undefined;
+  /** With it, a restore treats the cluster as an encrypted one, and the backup as a plain one. */
+  encrypt: Encrypt | undefined;
   readonly #key: ContentKey | undefined;
   readonly #marker: Marker;
   readonly #cipher: ContentCipher | undefined;
@@ -182,7 +185,14 @@ export class BackupSite {
       put.add(block.id);
       this.restored.set(block.id, block);
     };
-    const components = { ...rest, repository, present, put: store, sealing: this.sealing };
+    const components = {
+      ...rest,
+      repository,
+      present,
+      put: store,
+      sealing: this.sealing,
+      encrypt: this.encrypt,
+    };
     return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 

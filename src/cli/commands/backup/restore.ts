@@ -5,7 +5,9 @@ import { type FileFlags, type Session, withFiles } from '../../../admin/file-ses
 import { DAMAGE_LISTED_MAX } from '../../../backup/limits.ts';
 import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
+import { encryptingWith } from '../../../backup/plain-content.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
+import { assert } from '../../../base/assert.ts';
 import { toBinary } from '../../../base/bytes.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
@@ -29,10 +31,13 @@ export const runRestore = (typed: string, flags: RestoreFlags): Promise<void> =>
   withFiles(flags, (session) => withPlace(typed, flags, (place) => restoreFrom(place, session, flags)));
 
 async function restoreFrom(place: Place, { client, owner }: Session, flags: RestoreFlags): Promise<void> {
-  const { store, signal, bar } = place;
+  const { store, signal, bar, key } = place;
   refuseMachine(client);
   const marker = await markerOf(store);
-  checkContentKey(marker, (await client.meta.topology()).contentKey ?? '');
+  const { contentKey = '' } = await client.meta.topology();
+  checkContentKey(marker, contentKey);
+  const encrypts = marker.contentKey !== contentKey;
+  assert(!encrypts || key?.id === contentKey, 'a session of an encrypted cluster has its content key');
   const { repository, backup, entry, omitted } = await chosenEntry(
     place,
     marker,
@@ -55,6 +60,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     present: client.meta,
     put: (block) => client.blocks.putStored(block),
     sealing: client.blocks.sealing,
+    encrypt: encrypts ? encryptingWith(key!) : undefined,
     squash: client.rights?.squash,
     person: client.rights && identityOfClient(client.rights),
     trims: backup.trimmed !== true && (hasForeignBytes(backup) || entry.attr.ino !== backup.root),
@@ -82,6 +88,9 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     [
       `${dryRun ? 'would restore' : 'restored'} ${textOfNames(target)} from the backup ${textOf(backup)}: ${sumsText(sums)}`,
       ...(quotas.length > 0 ? [`set the quota of ${numbered(quotas.length, 'volume')}`] : []),
+      ...(encrypts
+        ? ['the copy is encrypted, but this place is not; back the cluster up to a new place']
+        : []),
     ],
   );
   if (problem !== undefined) {
