@@ -25,6 +25,10 @@ import { type MachineRecord, readRecord } from './record.ts';
 
 const TOP_MODE = 0o1777;
 
+interface InitFlags extends SetupFlags {
+  readonly encrypt?: boolean | undefined;
+}
+
 /** Throws CliError. */
 async function chooseAddress(): Promise<string> {
   const [best, ...rest] = rankAddresses(await thisNetwork());
@@ -45,12 +49,12 @@ async function chooseAddress(): Promise<string> {
 }
 
 /** Checks the machine, and changes nothing. Throws CliError. */
-async function newCluster(machine: MachineView, flags: SetupFlags): Promise<MachineRecord> {
+async function newCluster(machine: MachineView, flags: InitFlags): Promise<MachineRecord> {
   const { name, data, mount } = await checkNewMachine(machine, 'server', flags);
   const advertise = flags.advertise ?? (await chooseAddress());
   await whileListening(advertise, () => Promise.resolve());
   const server = { advertise, data, roles: ['meta', 'block'], rejoin: false };
-  const key = newKeyFile(false);
+  const encrypts = flags.encrypt === true;
   return {
     state: 'admitted',
     command: 'init',
@@ -59,8 +63,26 @@ async function newCluster(machine: MachineView, flags: SetupFlags): Promise<Mach
     servers: [advertise],
     server,
     mount,
-    key,
+    key: newKeyFile(encrypts),
+    ...(encrypts && { encrypts }),
   };
+}
+
+/** A repeated command must not pass a plain cluster off as an encrypted one. Throws CliError. */
+export function checkEncryption(stored: MachineRecord, { encrypt }: InitFlags): void {
+  if (encrypt !== true || stored.encrypts === true) return;
+  throw new CliError(
+    'this machine has begun a cluster without encryption, and only a new cluster can get it',
+    'make a backup, begin anew with ringfs leave and ringfs init --encrypt, and restore the backup',
+  );
+}
+
+function tellOfContentKey(): void {
+  say(
+    `The content of files is encrypted. Only ${keyFileOf('server')} on this machine has the content key.`,
+    'Copy that file to a safe place now: without it, the files and their backups are lost.',
+    'Invite clients on this machine, because servers that join do not get the content key.',
+  );
 }
 
 /**
@@ -95,7 +117,7 @@ Where the archive is only unpacked, begin the command with its folder: ringfs-*/
 }
 
 /** Throws CliError. */
-export const runInit = (flags: SetupFlags): Promise<void> =>
+export const runInit = (flags: InitFlags): Promise<void> =>
   asSetup('init', flags, async () => {
     const machine = thisMachine();
     const found = readRecord();
@@ -107,6 +129,7 @@ export const runInit = (flags: SetupFlags): Promise<void> =>
         'to begin a new cluster here, first run: ringfs leave',
       );
     }
+    if (stored !== undefined) checkEncryption(stored, flags);
     const record = await (stored === undefined
       ? newCluster(machine, flags)
       : resumed(machine, stored, flags));
@@ -120,6 +143,7 @@ export const runInit = (flags: SetupFlags): Promise<void> =>
     if (isOpen) {
       say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
     }
+    if (record.state !== 'member' && record.encrypts === true) tellOfContentKey();
     if (record.state !== 'member') await printInvitations(record);
     say('For more invitations, run: ringfs invite server, or: ringfs invite client');
   });

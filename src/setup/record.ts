@@ -35,6 +35,8 @@ const schema = z.object({
     .optional(),
   mount: z.string().optional(),
   readOnly: z.boolean().optional(),
+  /** `init` has made a content key. The key file may lose it later. */
+  encrypts: z.boolean().optional(),
   /** The user as which root acts on a client, as of its admission. */
   rootActsAs: z.number().optional(),
   /** Lets the same machine use the invitation again. */

@@ -81,6 +81,7 @@ const withServerOptions = sharedOptions((command, addressDefault: string) =>
 export function addSetup(root: Command): void {
   withServerOptions(root.command('init'), 'that of its main network')
     .description('make a new cluster, with this machine as its first server')
+    .option('--encrypt', 'clients encrypt the content of files before they send it to the servers')
     .addOption(dryRun())
     .addHelpText('after', INIT_HELP)
     .action(lazily(() => import('../../setup/init.ts'), 'runInit'));

@@ -5,6 +5,7 @@ import { parseAdvertised, parseDirectory } from '../../../src/cli/definitions/se
 import { withServers } from '../../../src/daemon/mount/start/servers.ts';
 import { defaultDeviceOf, type Network, rankAddresses } from '../../../src/setup/address.ts';
 import { serverText, unitText } from '../../../src/setup/file-texts.ts';
+import { checkEncryption } from '../../../src/setup/init.ts';
 import type { Installation } from '../../../src/setup/installation.ts';
 import { invitationIn } from '../../../src/setup/invitation-input.ts';
 import { COMMAND, HELPERS, serverFile } from '../../../src/setup/layout.ts';
@@ -164,6 +165,15 @@ describe('the settings of a reinstalled server', () => {
   it('keep each value as text', () => {
     const { id, listen, data, join } = parse(serverText(record, server));
     assert.deepEqual([id, listen, data, join], ['007', '[::]:7400', server.data, servers[0]]);
+  });
+});
+
+describe('a repeated init', () => {
+  it('refuses --encrypt for a cluster that has begun without it', () => {
+    const plain: MachineRecord = { state: 'member', command: 'init', role: 'server', name: 'a', servers: [] };
+    assert.throws(() => checkEncryption(plain, { encrypt: true }), /without encryption/);
+    checkEncryption(plain, {});
+    for (const flags of [{}, { encrypt: true }]) checkEncryption({ ...plain, encrypts: true }, flags);
   });
 });
 
