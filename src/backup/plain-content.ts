@@ -1,6 +1,6 @@
-import { concatBytes, EMPTY_BYTES, fromHex, totalLength } from '../base/bytes.ts';
+import { concatBytes, EMPTY_BYTES, fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
-import { BLOCK_SIZE_BYTES_MAX, PACKED_FILE_BYTES_MAX } from '../base/limits.ts';
+import { PACKED_FILE_BYTES_MAX } from '../base/limits.ts';
 import { LruMap } from '../base/lru-map.ts';
 import { hashBlock } from '../content/block-hash.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
@@ -79,15 +79,14 @@ export class PlainContent {
       new Set(inSmallBlocks.flatMap((extent) => blockOf(extent) ?? [])),
     );
     for (const { extents, path, seals } of taken) {
-      for (const part of perBlock(extents)) {
-        const bytes: Uint8Array[] = [];
-        for (const extent of part) bytes.push(await this.#bytesOf(extent, path, small));
-        if (seals) rewriter.seal(part, concatBytes(bytes));
-        else this.#move(part, concatBytes(bytes), rewriter);
-      }
+      const bytes: Uint8Array[] = [];
+      for (const extent of extents) bytes.push(await this.#bytesOf(extent, path, small));
+      if (seals) rewriter.seal(extents, concatBytes(bytes));
+      else this.#move(extents, concatBytes(bytes), rewriter);
     }
   }
 
+  /** The extents fit one block, because an operation has few, and none is longer than 32 KiB. */
   #move(extents: readonly Extent[], content: Uint8Array, rewriter: Rewriter): void {
     const block = this.#c.encrypt(content);
     const place = { blockId: fromHex(block.id), blockLength: block.data.length };
@@ -112,15 +111,4 @@ export class PlainContent {
     if (!small.has(id)) this.#packs.set(id, block);
     return block.data.subarray(extent.blockOffset, extent.blockOffset + extent.length);
   }
-}
-
-/** Divides extents into parts that each fit a block. */
-function perBlock(extents: readonly Extent[]): Extent[][] {
-  const parts: Extent[][] = [];
-  for (const extent of extents) {
-    const last = parts.at(-1);
-    if (last !== undefined && totalLength(last) + extent.length <= BLOCK_SIZE_BYTES_MAX) last.push(extent);
-    else parts.push([extent]);
-  }
-  return parts;
 }

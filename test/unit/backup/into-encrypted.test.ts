@@ -26,7 +26,7 @@ function filesOf(backups: BackupSite): Record<string, Extent[]> {
   return {
     tiny: [op.inline(0, secret('tiny', 20))],
     inline: [op.inline(0, secret('inline', 5_000))],
-    packed: [{ ...pack, blockOffset: 3, length: 70_000 }],
+    packed: [0, 32_768].map((offset) => ({ ...pack, offset, blockOffset: offset + 3, length: 32_768 })),
     appended: [{ ...pack, blockOffset: 80_000, length: 2_000 }, op.inline(2_000, secret('end', 30))],
     sparse: [{ ...pack, blockOffset: 90_000, length: 2_000 }, op.inline(9_000, secret('far', 30))],
     small: [block('small', 3_000)],
