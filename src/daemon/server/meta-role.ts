@@ -5,7 +5,9 @@ import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { stampOf } from '../../core/namespace/identity.ts';
 import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
+import { readCluster } from '../../core/namespace/read.ts';
 import { diskBudget } from '../../core/space/budget.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
@@ -18,6 +20,7 @@ import { leasesFor } from '../../server/meta/limits.ts';
 import { Dumps, dumpOf } from '../../server/meta/maintenance/dumps.ts';
 import { MetaServer } from '../../server/meta/meta-server.ts';
 import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
+import { MemberSearch, type SearchComponents } from '../../server/meta/raft/member-search.ts';
 import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
 import type { RaftReplicaComponents } from '../../server/meta/raft/replica-parts.ts';
 import { VoterKeeper } from '../../server/meta/voters/voter-keeper.ts';
@@ -25,6 +28,7 @@ import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
 import { garbageGraceOf } from './garbage-grace.ts';
+import { askStatus, refuseMovedClone } from './refuse-clone.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -37,6 +41,7 @@ interface Parts {
   readonly readPoints: ReadPoints;
   readonly grace: GarbageGrace;
   readonly voters: VoterKeeper;
+  readonly search: MemberSearch;
   /** Ends the work that has no object of its own. */
   readonly stopping: AbortController;
 }
@@ -91,6 +96,13 @@ export class MetaRole {
     });
     const { failpoint: spec } = options;
     if (spec !== undefined) logger.warn(spec, 'RINGFS_FAILPOINT is set: this process will kill itself');
+    const asking: SearchComponents = {
+      ask: askStatus,
+      lineage: async () => {
+        const row = replica && (await readCluster(replica.state));
+        return row && stampOf(row, 0);
+      },
+    };
     replica = new RaftReplica(
       {
         timers,
@@ -100,6 +112,7 @@ export class MetaRole {
         storage,
         nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
         onFailed,
+        beforeMoving: (former) => refuseMovedClone(former, asking, options),
         ...(!firstStart.restarts && { beforeTakingPart: () => firstStart.record(initialMembers) }),
         ...(spec && { failpoint: failpointOf(spec, () => replica?.isLeader() === true, die) }),
       },
@@ -151,8 +164,12 @@ export class MetaRole {
     const voters = new VoterKeeper({ replica, timers, logger, audit, nodes: () => server.nodeStates() });
     const stopping = new AbortController();
     keepDroppingKeys({ replica, timers, logger, signal: stopping.signal });
+    const search = new MemberSearch(
+      { ...asking, timers, logger, signal: stopping.signal, members: () => replica.routes },
+      options,
+    );
     return new MetaRole(
-      { replica, server, transport, blockNodes, blocks, readPoints, grace, voters, stopping },
+      { replica, server, transport, blockNodes, blocks, readPoints, grace, voters, search, stopping },
       options,
     );
   }
@@ -161,6 +178,7 @@ export class MetaRole {
     this.server.start();
     await this.replica.start();
     this.grace.start();
+    this.#parts.search.start();
   }
 
   /** The reason why this server accepts no changes; undefined if it does. */
@@ -175,7 +193,10 @@ export class MetaRole {
       const blocks = `it is still a block node: restart it with --roles block, or run: ringfs node drain ${id}`;
       return `removed from the metadata cluster; ${holdsBlocks ? blocks : 'stop it'}`;
     }
-    if (listen === advertise || isWildcard(listen)) return 'no leader is known';
+    const lost = this.replica.routes?.lost().map(({ id, address }) => `${id} at ${address}`) ?? [];
+    if (listen === advertise || isWildcard(listen)) {
+      return `no leader is known${lost.length === 0 ? '' : `; it does not reach ${lost.join(', ')}`}`;
+    }
     return `no leader is known; it tells others the address ${advertise}: if it has moved, start it with --advertise ${listen}`;
   }
 

@@ -79,6 +79,39 @@ export class Members {
     return undefined;
   }
 
+  /** The address of this server in the configuration, if it has another now and is not alone. */
+  formerAddress(): string | undefined {
+    return this.#hasMoved() && this.#routes.size > 0 ? this.#ownRecorded : undefined;
+  }
+
+  /** The members that this replica does not reach. */
+  lost(): MemberAddress[] {
+    return [...this.#routes].flatMap(([id, { isLost }]) =>
+      isLost ? [{ id, address: this.#shown(id) }] : [],
+    );
+  }
+
+  /** After a move, even an open connection may lead to another server than the member. */
+  needsSearch(): boolean {
+    return this.formerAddress() !== undefined || this.lost().length > 0;
+  }
+
+  /** The addresses at which other members may be. */
+  candidates(): string[] {
+    return [...this.#routes.values()].flatMap(({ inUse, announced }) => [inUse, announced].filter(isUsable));
+  }
+
+  inUse(id: ServerId): string | undefined {
+    return this.#routes.get(id)?.inUse;
+  }
+
+  /** The server `id` has answered at `address`. Returns whether it is another member. */
+  found(id: ServerId, address: string): boolean {
+    const route = this.#routes.get(id);
+    route?.find(address);
+    return route !== undefined;
+  }
+
   #hasMoved(): boolean {
     return this.#own !== undefined && this.#ownRecorded !== undefined && this.#own !== this.#ownRecorded;
   }
@@ -129,11 +162,11 @@ export class Members {
       this.#strangers.delete(id);
       this.#transport.removePeer(id);
     }
-    const greets = this.#ticks++ % GREETING_INTERVAL_TICKS === 0 && this.#hasMoved();
+    const greets = this.#ticks++ % GREETING_INTERVAL_TICKS === 0;
     for (const [id, route] of this.#routes) {
       route.tick(this.#transport.isConnected(id) && !this.#isTaken(route));
       this.#connect(id, route);
-      if (greets) this.#transport.greet(id);
+      if (greets && (this.#hasMoved() || route.isFound)) this.#transport.greet(id);
     }
     if (this.#members.every(({ id, address }) => address === this.#shown(id))) return;
     this.#members = this.#members.map((member) => ({ ...member, address: this.#shown(member.id) }));

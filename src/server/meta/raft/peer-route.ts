@@ -11,19 +11,22 @@ export const isUsable = (address: string | undefined): address is string =>
   address !== undefined && isAddress(address) && !isWildcard(address);
 
 /**
- * The address at which this replica reaches one member. Three sources can disagree, and each can be
- * the stale one: --peers, the configuration, and the member's own messages. So an address stays in
- * use while it works, and the others are tried in turn while it does not.
+ * The address at which this replica reaches one member. Four sources can disagree, and each can be
+ * the stale one: --peers, the configuration, the member's own messages, and a search. So an address
+ * stays in use while it works, and the others are tried in turn while it does not.
  */
 export class PeerRoute {
   #recorded: string | undefined;
   readonly #given: string | undefined;
   #announced: string | undefined;
+  #found: string | undefined;
   #inUse: string | undefined;
   /** The last address that seemed to work, and the last one at which the member answered. */
   #worked: string | undefined;
   #answeredAt: string | undefined;
   #failingTicks = 0;
+  /** Since any address last worked. */
+  #lostTicks = 0;
   #patienceTicks = PATIENCE_TICKS_MIN;
   #awaitsTicks = 0;
 
@@ -38,7 +41,9 @@ export class PeerRoute {
 
   /** An answer from before the change must not undo it. */
   set recorded(address: string | undefined) {
-    if (address !== this.#recorded) this.#answeredAt = undefined;
+    if (address === this.#recorded) return;
+    this.#answeredAt = undefined;
+    this.#found = undefined;
     this.#recorded = address;
   }
 
@@ -62,6 +67,23 @@ export class PeerRoute {
     const address = this.#announced;
     const proved = address === this.#answeredAt && address === this.#worked;
     return proved && this.recorded !== undefined && address !== this.recorded ? address : undefined;
+  }
+
+  /** No address has worked for a while. */
+  get isLost(): boolean {
+    return this.#lostTicks >= PATIENCE_TICKS_MIN;
+  }
+
+  /** Only a search has led to the member, so it may not know where this replica is. */
+  get isFound(): boolean {
+    return this.#found !== undefined && this.#found === this.inUse && this.#found !== this.recorded;
+  }
+
+  /** The member has answered at `address`, and not at the one in use. */
+  find(address: string): void {
+    this.#found = address;
+    this.#patienceTicks = PATIENCE_TICKS_MAX;
+    this.#use(address);
   }
 
   /** The member names `address` as its own. News is tried at once if nothing else works. */
@@ -93,12 +115,14 @@ export class PeerRoute {
     if (awaits) this.#awaitsTicks--;
     if (connected && !awaits) {
       this.#worked = this.inUse;
+      this.#lostTicks = 0;
       this.#failingTicks = 0;
       this.#patienceTicks = PATIENCE_TICKS_MIN;
       return;
     }
+    this.#lostTicks++;
     if (++this.#failingTicks < this.#patienceTicks) return;
-    const all = [...new Set([this.#announced, this.recorded, this.#given].filter(isUsable))];
+    const all = [...new Set([this.#announced, this.#found, this.recorded, this.#given].filter(isUsable))];
     const next = all[(all.indexOf(this.inUse ?? '') + 1) % all.length];
     if (next === undefined || next === this.inUse) return;
     this.#patienceTicks = Math.min(2 * this.#patienceTicks, PATIENCE_TICKS_MAX);

@@ -23,6 +23,7 @@ import { firstCommands } from './first-commands.ts';
 import type { RoleListener } from './leadership.ts';
 import { logSum } from './log-sum.ts';
 import { changeMembers, readmit } from './member-calls.ts';
+import type { Members } from './members.ts';
 import type { MemberChange } from './membership.ts';
 import { type AppliedListener, Proposals } from './proposals.ts';
 import { RaftCounters } from './raft-counters.ts';
@@ -88,7 +89,7 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   async #start(): Promise<void> {
-    const { storage } = this.#components;
+    const { storage, beforeMoving } = this.#components;
     const recovered = await recover(storage, this.#options, this.#logger, () => this.#beforeTakingPart());
     const { state } = recovered;
     const running = this.#assemble(recovered);
@@ -96,6 +97,8 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.#running = running;
     if (recovered.isAudited) state.audit.end(msOfInstant(this.#components.timers.wallTime()));
     running.messenger.configure(state.applied.confState, state.applied.index);
+    const former = running.messenger.members.formerAddress();
+    if (former !== undefined && beforeMoving !== undefined) await beforeMoving(former);
     // stop() was called meanwhile. It closes the stores.
     if (this.#stopping.signal.aborted) return;
     if (state.divergedReason !== undefined) running.faults.fail(new StateDivergedError(state.divergedReason));
@@ -253,6 +256,11 @@ export class RaftReplica implements Replica, RaftReceiver {
 
   members(): readonly MetaMember[] {
     return this.#running?.messenger.members.list() ?? [];
+  }
+
+  /** The addresses of the members. Undefined while the replica does not take part. */
+  get routes(): Members | undefined {
+    return this.#active?.messenger.members;
   }
 
   levelMaxOf(id: string): number | undefined {

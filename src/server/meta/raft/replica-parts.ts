@@ -55,6 +55,8 @@ export interface RaftReplicaComponents {
   readonly nextTurn?: () => Promise<void>;
   /** Called when the stores are open, before this replica answers, votes or sends anything. */
   readonly beforeTakingPart?: () => void;
+  /** Called before a member with a new address sends anything. A rejection ends the start. */
+  readonly beforeMoving?: (formerAddress: string) => Promise<void>;
   /**
    * Called at most once, when the replica has stopped after an error. Not called for a full disk,
    * because the replica waits for space.
