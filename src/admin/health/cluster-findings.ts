@@ -13,7 +13,7 @@ const FREE_RATIO_MIN = 0.1;
 
 export const NO_LEADER = failure(
   'there is no leader: files cannot be used',
-  'start more than half of the metadata servers',
+  'start more than half of the metadata servers, and check that they reach each other; if they have new addresses, run ringfs readdress on each, or correct advertise, join and peers in their settings',
 );
 
 /** Checks of a cluster by its report. `version` is that of this program. */

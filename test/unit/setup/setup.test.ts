@@ -184,6 +184,12 @@ describe('the servers in the file of a mount service', () => {
     assert.equal(withServers(file('a:1:/home'), ['b:1', 'a:1'])?.text, file('b:1,a:1:/home'));
   });
 
+  it('keep their host names', () => {
+    const known = ['10.0.0.1:1', '10.0.0.2:1'];
+    const text = withServers(file('host1:1,10.0.0.1:1,10.0.0.9:1,[fd00::9]:1'), known)?.text;
+    assert.equal(text, file('10.0.0.1:1,10.0.0.2:1,host1:1'));
+  });
+
   it('stay without news, without the switch, and after a change to another cluster', () => {
     assert.equal(withServers(file('a:1,b:1'), ['b:1', 'a:1']), undefined);
     assert.equal(withServers(file('a:1').replace('=yes', '=no'), ['b:1', 'a:1']), undefined);

@@ -3,11 +3,13 @@
  * next boot then finds the cluster even if all servers of the first day are gone.
  */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { isIP } from 'node:net';
 import path from 'node:path';
 import { describeMount } from '../../../../mount/local-mounts.ts';
 import { resolveMount } from '../../../../mount/mount-point.ts';
 import { splitSource } from '../../../../mount/source.ts';
 import { isAddress } from '../../../base/address.ts';
+import { splitAddress } from '../../../io/http/split-address.ts';
 import { configDirectory } from '../../../io/os/config-directory.ts';
 import { ifReadable } from '../../../io/os/if-readable.ts';
 import { writeStateFileSync } from '../../../io/os/state-file.ts';
@@ -35,7 +37,9 @@ export function withServers(
   // A file that names none of them has been changed for another cluster.
   if (!addresses.some((each) => listed.includes(each))) return undefined;
   if (addresses.every((each) => listed.includes(each))) return undefined;
-  const source = addresses.join(',') + old.slice(servers.length);
+  // A host name may lead to the cluster when all addresses have changed.
+  const names = listed.filter((each) => isAddress(each) && isIP(splitAddress(each).host) === 0);
+  const source = [...new Set([...addresses, ...names])].join(',') + old.slice(servers.length);
   return { text: text.replace(SERVERS, () => `SERVERS=${source}`), source };
 }
 
