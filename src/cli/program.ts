@@ -33,7 +33,7 @@ import { addCsi, addVolume } from './definitions/volume.ts';
 export const OUTPUT_CLOSED = 141;
 /** The headings of `ringfs --help`, and the commands below each. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up this machine:': ['init', 'join', 'leave', 'install'],
+  'Set up this machine:': ['init', 'join', 'leave', 'readdress', 'install'],
   'Start and mount:': ['up', 'down', 'mount', 'umount', 'warmup'],
   'Files, without a mount:': [
     'ls',

@@ -67,10 +67,11 @@ async function publish(file: string, replaces: boolean, make: (draft: string) =>
   syncDirectorySync(path.dirname(file));
 }
 
-const writeFile = ({ path: file, text, mode, isForService, replaces }: FileStep): Promise<void> =>
+const writeFile = ({ path: file, text, mode, isForService, owner, replaces }: FileStep): Promise<void> =>
   publish(file, replaces === true, (draft) => {
     fs.writeFileSync(draft, '', { mode, flag: 'wx' });
     if (isForService === true) fs.chownSync(draft, 0, serviceUser().gid);
+    if (owner !== undefined) fs.chownSync(draft, owner.uid, owner.gid);
     fs.writeFileSync(draft, text, { flush: true });
   });
 
@@ -155,6 +156,11 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
       return await run('systemctl', 'enable', '--now', step.unit);
     case 'stop':
       return await run('systemctl', 'disable', '--now', step.unit);
+    case 'restart':
+      // The start may wait for servers on other machines.
+      return await run('systemctl', 'restart', '--no-block', step.unit);
+    case 'refresh':
+      return await run('systemctl', 'reload', step.unit);
     case 'cluster':
       return await defined(tasks[step.task], step.task)();
   }

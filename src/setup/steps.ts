@@ -13,6 +13,8 @@ export interface FileStep {
   readonly mode: number;
   /** The group is SERVICE_USER. */
   readonly isForService?: boolean;
+  /** Default: root. */
+  readonly owner?: { readonly uid: number; readonly gid: number };
   readonly isSecret?: boolean;
   /** Without this, the step fails if the file exists. */
   readonly replaces?: boolean;
@@ -30,7 +32,7 @@ export type Step =
   | { readonly kind: 'guard' | 'unguard' | 'remove' | 'remount'; readonly path: string }
   | { readonly kind: 'unmount'; readonly path: string; readonly force: boolean }
   | { readonly kind: 'move'; readonly path: string; readonly folder: string }
-  | { readonly kind: 'start' | 'stop'; readonly unit: string }
+  | { readonly kind: 'start' | 'stop' | 'restart' | 'refresh'; readonly unit: string }
   | { readonly kind: 'reload' }
   | { readonly kind: 'cluster'; readonly task: ClusterTask; readonly name: string };
 
@@ -75,6 +77,10 @@ function phraseOf(step: Step): Phrase {
       return ['enable and start', 'enabled and started', step.unit];
     case 'stop':
       return ['disable and stop', 'disabled and stopped', step.unit];
+    case 'restart':
+      return ['restart', 'began to restart', step.unit];
+    case 'refresh':
+      return ['reload', 'reloaded', step.unit];
     case 'reload':
       return ['reload', 'reloaded', 'the units of systemd'];
     case 'cluster':

@@ -57,6 +57,15 @@ It unmounts, and waits until the other servers have all that this one stores. Th
 is revoked. Settings and data are moved into folders named left-DATE, and the program stays.
 It needs root. Repeat it after an interruption, or stay after all with: ringfs join`;
 
+const READDRESS_HELP = `
+Run it with the same pairs on each server, and then on each client. It replaces the addresses in
+/etc/ringfs, restarts the server, and reloads the mounts in place. A host without a port keeps its
+ports. It needs root. Repeat it after an interruption.
+
+Examples:
+  ringfs readdress 10.0.0.1=10.1.0.1 10.0.0.2=10.1.0.2 10.0.0.3=10.1.0.3
+  ringfs readdress 10.0.0.1=host1 10.0.0.2=host2 10.0.0.3=host3`;
+
 const INSTALL_HELP = `
 init and join do this too. It copies an unpacked archive to /opt/ringfs, and links
 /usr/local/bin/ringfs, the helpers of mount(8) and the units of systemd to this program.
@@ -102,6 +111,13 @@ export function addSetup(root: Command): void {
     .addOption(dryRun())
     .addHelpText('after', LEAVE_HELP)
     .action(lazily(() => import('../../setup/leave.ts'), 'runLeave'));
+  root
+    .command('readdress')
+    .description('tell this machine the new addresses of servers')
+    .argument('<old=new...>', 'the old and the new host of a server, or both with a port')
+    .addOption(dryRun())
+    .addHelpText('after', READDRESS_HELP)
+    .action(lazily(() => import('../../setup/readdress.ts'), 'runReaddress'));
   root
     .command('install')
     .description('let the services and the command of this machine use this program, as for an upgrade')

@@ -17,7 +17,7 @@ const NO_CLUSTER = [
   ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers', 'disk add'],
   // The key of the last one is in a Secret of Kubernetes.
   ...['volume plugin', 'csi node', 'csi keys', 'csi linger'],
-  ...['leave', 'install', 'version', 'completion', 'complete'],
+  ...['leave', 'readdress', 'install', 'version', 'completion', 'complete'],
 ];
 
 const VALUES: Readonly<Record<string, string>> = { '--servers': 'a:1,b:2', '--data': 'ls', '--key': 'k' };
