@@ -16,8 +16,9 @@ function parseSide(text: string): { readonly text: string; readonly hasPort: boo
   const side = isIPv6(text) ? `[${text}]` : text;
   const hasPort = isAddress(side);
   const address = hasPort ? side : `${side}:1`;
-  if (!isAddress(address) || isWildcard(address))
+  if (!isAddress(address) || isWildcard(address)) {
     throw usageError(`'${text}' is no address of a server`, HINT);
+  }
   return { text: side, hasPort };
 }
 

@@ -59,8 +59,9 @@ for (const [seals, trims] of [
       const backups = new BackupSite(site);
       const files = Object.entries(filesOf(backups));
       await site.make('/src/', ...files.map(([name]) => `/src/${name}`));
-      for (const [name, extents] of files)
+      for (const [name, extents] of files) {
         await site.commit(op.write(await site.ino(`/src/${name}`), extents));
+      }
       const { backup } = await backups.create({ trims });
 
       backups.encrypt = encryptingWith(KEY);

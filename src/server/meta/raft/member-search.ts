@@ -101,8 +101,9 @@ export class MemberSearch extends Chore {
     const asked = new Set([advertise]);
     const seen = new Map<string, Sighting>();
     const visit = async (address: string): Promise<void> => {
-      if (asked.has(address) || asked.size > ADDRESSES_MAX || !isUsable(address) || this.signal.aborted)
+      if (asked.has(address) || asked.size > ADDRESSES_MAX || !isUsable(address) || this.signal.aborted) {
         return;
+      }
       asked.add(address);
       const server = await this.#c.ask(address).catch(() => undefined);
       if (server === undefined || !isOfCluster(server, clusterId, own)) return;

@@ -88,7 +88,8 @@ it('a moved server is a clone only if its namesake of the same cluster has the f
     hasOriginalAt('old3:1', { ...askingOf([]), ask: async () => seen }, OPTIONS);
   assert.ok(await isClone(server('s3', 'old3:1')));
   const others = STRANGERS.map((other) => server('s3', 'old3:1', other));
-  for (const seen of [server('s3', 'new3:1'), server('s2', 'old3:1'), ...others])
+  for (const seen of [server('s3', 'new3:1'), server('s2', 'old3:1'), ...others]) {
     assert.ok(!(await isClone(seen)));
+  }
   assert.ok(!(await hasOriginalAt('old3:1', askingOf([]), OPTIONS)));
 });
