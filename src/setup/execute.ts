@@ -179,9 +179,11 @@ export async function execute(
     const warning = await apply(step, tasks).catch((error: unknown) => {
       if (error instanceof Skipped) return error.message;
       if (error instanceof CliError) throw error;
+      const remedy =
+        step.kind === 'refresh' ? 'a mount needs a leader, so go on with the other servers' : 'mend that';
       throw new CliError(
         `cannot ${actionOf(step)}: ${(error as Error).message}`,
-        'mend that, and repeat this command; it goes on where it has stopped',
+        `${remedy}, and repeat this command; it goes on where it has stopped`,
       );
     });
     if (warning === undefined) say(resultOf(step));
