@@ -70,10 +70,11 @@ async function publish(file: string, replaces: boolean, make: (draft: string) =>
   syncDirectorySync(path.dirname(file));
 }
 
-const writeFile = ({ path: file, text, mode, isForService, replaces }: FileStep): Promise<void> =>
+const writeFile = ({ path: file, text, mode, isForService, owner, replaces }: FileStep): Promise<void> =>
   publish(file, replaces === true, (draft) => {
     fs.writeFileSync(draft, '', { mode, flag: 'wx' });
     if (isForService === true) fs.chownSync(draft, 0, serviceUser().gid);
+    if (owner !== undefined) fs.chownSync(draft, owner.uid, owner.gid);
     fs.writeFileSync(draft, text, { flush: true });
   });
 
@@ -158,6 +159,11 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
       return await run('systemctl', 'enable', '--now', step.unit);
     case 'stop':
       return await run('systemctl', 'disable', '--now', step.unit);
+    case 'restart':
+      // The start may wait for servers on other machines.
+      return await run('systemctl', 'restart', '--no-block', step.unit);
+    case 'refresh':
+      return await run('systemctl', 'reload', step.unit);
     case 'cluster':
       return await defined(tasks[step.task], step.task)();
   }
@@ -176,9 +182,11 @@ export async function execute(
     const warning = await apply(step, tasks).catch((error: unknown) => {
       if (error instanceof Skipped) return error.message;
       if (error instanceof CliError) throw error;
+      const remedy =
+        step.kind === 'refresh' ? 'a mount needs a leader, so go on with the other servers' : 'mend that';
       throw new CliError(
         `cannot ${actionOf(step)}: ${(error as Error).message}`,
-        'mend that, and repeat this command; it goes on where it has stopped',
+        `${remedy}, and repeat this command; it goes on where it has stopped`,
       );
     });
     if (warning === undefined) say(resultOf(step));

@@ -11,7 +11,7 @@ import { isNearlyFull } from './upkeep.ts';
 
 export const NO_LEADER = failure(
   'there is no leader: files cannot be used',
-  'start more than half of the metadata servers',
+  'start more than half of the metadata servers, and check that they reach each other; if they have new addresses, run ringfs readdress on each, or correct advertise, join and peers in their settings',
 );
 
 /** Checks of a cluster by its report. `version` is that of this program. */

@@ -11,6 +11,7 @@ import {
   rankAddresses,
 } from '../../../src/setup/address.ts';
 import { dataDropInText, serverText, unitText } from '../../../src/setup/file-texts.ts';
+import { checkEncryption } from '../../../src/setup/init.ts';
 import type { Installation } from '../../../src/setup/installation.ts';
 import { invitationIn } from '../../../src/setup/invitation-input.ts';
 import { COMMAND, DATA_DROP_IN, HELPERS, serverFile } from '../../../src/setup/layout.ts';
@@ -265,11 +266,26 @@ describe('the settings of a reinstalled server', () => {
   });
 });
 
+describe('a repeated init', () => {
+  it('refuses --encrypt for a cluster that has begun without it', () => {
+    const plain: MachineRecord = { state: 'member', command: 'init', role: 'server', name: 'a', servers: [] };
+    assert.throws(() => checkEncryption(plain, { encrypt: true }), /without encryption/);
+    checkEncryption(plain, {});
+    for (const flags of [{}, { encrypt: true }]) checkEncryption({ ...plain, encrypts: true }, flags);
+  });
+});
+
 describe('the servers in the file of a mount service', () => {
   const file = (servers: string): string => `# mine\nSERVERS=${servers}\nDIRECTORY=/m\nFOLLOW_SERVERS=yes\n`;
 
   it('get new servers, and the rest of the file stays', () => {
     assert.equal(withServers(file('a:1:/home'), ['b:1', 'a:1'])?.text, file('b:1,a:1:/home'));
+  });
+
+  it('keep their host names', () => {
+    const known = ['10.0.0.1:1', '10.0.0.2:1'];
+    const text = withServers(file('host1:1,10.0.0.1:1,10.0.0.9:1,[fd00::9]:1'), known)?.text;
+    assert.equal(text, file('10.0.0.1:1,10.0.0.2:1,host1:1'));
   });
 
   it('stay without news, without the switch, and after a change to another cluster', () => {
