@@ -22,6 +22,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     mode: '644',
     session: '1',
     time: '1h',
+    way: 'mail',
   };
   const ofOptions: Readonly<Record<string, string>> = {
     '--peers': 'x=127.0.0.1:1',

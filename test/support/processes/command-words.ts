@@ -2,6 +2,7 @@ import { leadingOptions } from '../../../src/base/leading-options.ts';
 
 /** Commands that only have subcommands. */
 const GROUPS: readonly string[] = [
+  'alert',
   'backup',
   'client',
   'cluster',

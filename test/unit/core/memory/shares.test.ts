@@ -64,7 +64,10 @@ it('threads follow the cores and the budget, unless they are given', () => {
 });
 
 it('the manual has the figures of the table', () => {
-  const manual = readFileSync(new URL('../../../../../docs/operate/sizing.md', import.meta.url), 'utf8');
+  const manual = readFileSync(
+    new URL('../../../../../docs/operate/sizing.md', import.meta.url),
+    'utf8',
+  ).split('## Memory\n')[1]!;
   const pairsOf = (row: RegExp): number[][] =>
     [...manual.matchAll(row)].map(([, a, b]) => [Number(a), Number(b)]);
   assert.deepEqual(
