@@ -118,6 +118,7 @@ describe('commands for a running cluster', () => {
     const empty = mkdtempSync(path.join(local, 'empty-'));
     const extra: Readonly<Record<string, readonly string[]>> = {
       mount: ['-f'],
+      'alert set': ['--delay', '1m'],
       'client resume': ['--all'],
       'client home': ['--owner', '1:1'],
       'quota set': ['/', '--files', '1'],
