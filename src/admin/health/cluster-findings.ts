@@ -7,7 +7,10 @@ import { hasOnlyFaults } from './faults.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 import { progressText } from './job-lines.ts';
 import { noticesOf } from './notices.ts';
-import { isNearlyFull } from './upkeep.ts';
+import { spaceRisk } from './upkeep.ts';
+
+/** Below this part of a disk, a node soon accepts no blocks any more. */
+const FREE_RATIO_MIN = 0.1;
 
 export const NO_LEADER = failure(
   'there is no leader: files cannot be used',
@@ -86,14 +89,16 @@ function damageFindings(servers: readonly ServerReport[]): readonly Finding[] {
     : [failure(`${numbered(bad, 'copy is', 'copies are')} damaged`, 'run: ringfs fsck --repair')];
 }
 
-/** Nothing for a node that is nearly full, which is a risk. */
-export function spaceFinding({ id, ring }: ServerReport): readonly Finding[] {
+/** Nothing if the space of the node is among the risks. Other files may fill its disk too. */
+export function spaceFinding(server: ServerReport): readonly Finding[] {
+  const { id, ring } = server;
   if (ring === null) return [];
   const { availableBytes, capacityBytes, readOnly } = ring;
   const what = `${id} has ${formatBytes(availableBytes)} of ${formatBytes(capacityBytes)} free`;
   const advice = 'free space on its disk, or add a block node';
   if (readOnly) return [failure(`${id} is full and accepts no blocks`, advice)];
-  return isNearlyFull(ring) ? [] : [ok(what)];
+  if (spaceRisk(server).length > 0) return [];
+  return [availableBytes < capacityBytes * FREE_RATIO_MIN ? warning(what, advice) : ok(what)];
 }
 
 /** `who` is a server or a mount. Those of earlier releases have no budget. */

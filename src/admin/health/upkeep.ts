@@ -19,10 +19,10 @@ export function upkeepRisks(servers: readonly ServerReport[], leader: ServerRepo
 const usedPercent = ({ usedBytes, availableBytes }: RingReport): number =>
   Math.floor((100 * usedBytes) / Math.max(1, usedBytes + availableBytes));
 
-export const isNearlyFull = (ring: RingReport): boolean => usedPercent(ring) >= USED_PERCENT_MAX;
+const isNearlyFull = (ring: RingReport): boolean => usedPercent(ring) >= USED_PERCENT_MAX;
 
 /** A node that is full says so in its health. */
-function spaceRisk({ id, ring }: ServerReport): Finding[] {
+export function spaceRisk({ id, ring }: ServerReport): Finding[] {
   if (ring === null || ring.mode !== 'active' || ring.readOnly || !isNearlyFull(ring)) return [];
   const what = `${id} has used ${usedPercent(ring)} % of its room for blocks, and has ${formatBytes(ring.availableBytes)} free`;
   return [

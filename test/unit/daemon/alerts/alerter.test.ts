@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { describe, it } from 'node:test';
+import { spaceFinding } from '../../../../src/admin/health/cluster-findings.ts';
 import type { ClusterReport, ServerReport } from '../../../../src/admin/health/cluster-report.ts';
 import { about, type Finding, warning } from '../../../../src/admin/health/finding.ts';
 import { upkeepRisks } from '../../../../src/admin/health/upkeep.ts';
@@ -200,6 +201,14 @@ describe('the upkeep of a cluster', () => {
     const at = (usedBytes: number) =>
       whatOf({ id: 's1', ring: { mode: 'active', usedBytes, availableBytes: 100 - usedBytes } });
     assert.deepEqual([at(79), at(80)], [[], ['s1 has used 80 % of its room for blocks, and has 20 B free']]);
+  });
+
+  it('leaves the warning about a disk that other files have filled', () => {
+    const stateAt = (usedBytes: number) => {
+      const ring = { mode: 'active', usedBytes, availableBytes: 5, capacityBytes: 100 };
+      return spaceFinding({ id: 's1', ring } as ServerReport).map(({ state }) => state);
+    };
+    assert.deepEqual([stateAt(1), stateAt(95)], [['warning'], []]);
   });
 
   it('is due without a recent backup of the whole tree, if one is expected', () => {
