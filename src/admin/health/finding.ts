@@ -12,6 +12,7 @@ export interface Finding {
 export const about = (topic: string, finding: Finding): Finding => ({ ...finding, topic });
 
 export const ok = (what: string): Finding => ({ state: 'ok', what });
+export const note = (what: string, advice: string): Finding => ({ state: 'note', what, advice });
 export const warning = (what: string, advice: string): Finding => ({ state: 'warning', what, advice });
 export const failure = (what: string, advice: string): Finding => ({ state: 'failure', what, advice });
 

@@ -8,7 +8,7 @@ import { Chore, type ChoreComponents } from '../../ports/chore.ts';
 import type { Replica } from '../../server/meta/replica/replica.ts';
 import { ALERT_LOOKS_PER_DELAY, ALERT_ROUND_MS_MAX, ALERT_SEND_INTERVAL_MS } from '../limits.ts';
 import { AlertStore, type StoredAlerts } from './alert-store.ts';
-import { type Channel, type Send, shownOf } from './channels.ts';
+import { type Channel, delaySecondsOf, nameOf, type Send, shownOf } from './channels.ts';
 import { type Message, newsMessage, testMessage } from './messages.ts';
 
 export interface AlerterComponents extends ChoreComponents {
@@ -90,7 +90,7 @@ export class Alerter extends Chore {
   }
 
   #senderOf(settings: AlertSettings): Pick<Message, 'cluster' | 'server'> {
-    return { cluster: shownOf(settings, []).name, server: this.#id };
+    return { cluster: nameOf(settings), server: this.#id };
   }
 
   async #round(): Promise<number | undefined> {
@@ -103,7 +103,7 @@ export class Alerter extends Chore {
       this.#problems = undefined;
       return undefined;
     }
-    const delayMs = 1_000 * shownOf(settings, []).delaySeconds;
+    const delayMs = 1_000 * delaySecondsOf(settings);
     await this.#watchLead(replica, settings, delayMs);
     if (replica.isLeader()) await this.#watchCluster(replica, stored, settings, delayMs);
     return Math.min(ALERT_ROUND_MS_MAX, delayMs / ALERT_LOOKS_PER_DELAY);

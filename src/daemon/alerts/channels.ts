@@ -33,14 +33,18 @@ export const send: Send = async ({ mail, webhook, heartbeat }, channel, message)
   }
 };
 
+export const nameOf = ({ name = 'RingFS' }: AlertSettings): string => name;
+export const delaySecondsOf = ({ delaySeconds = ALERT_DELAY_SECONDS_DEFAULT }: AlertSettings): number =>
+  delaySeconds;
+
 export function shownOf(settings: AlertSettings, failures: AlertFailure[]): AlertsShown {
   const { mail, webhook, heartbeat } = settings;
   return {
     mail: mail && `to ${mail.to.join(', ')} from ${mail.from}, through ${mail.server}`,
     webhook: webhook && new URL(webhook).host,
     heartbeat: heartbeat && new URL(heartbeat).host,
-    name: settings.name ?? 'RingFS',
-    delaySeconds: settings.delaySeconds ?? ALERT_DELAY_SECONDS_DEFAULT,
+    name: nameOf(settings),
+    delaySeconds: delaySecondsOf(settings),
     backupWithinSeconds: settings.backupWithinSeconds ?? 0,
     failures,
   };

@@ -1,12 +1,10 @@
 /** Settings of a machine that end a mount, or keep programs out of it. Most machines have none. */
 import { APPARMOR_ADVICE } from '../../../../mount/devfuse/user-mount.ts';
-import { type Finding, warning } from '../../../admin/health/finding.ts';
+import { type Finding, note, warning } from '../../../admin/health/finding.ts';
 import { groupKillSetting, hidesMemoryLimits } from '../../../io/os/cgroups.ts';
 
 /** Returns the text of a file. Empty if it is missing, or not readable. */
 export type Read = (file: string) => string;
-
-const note = (what: string, advice: string): Finding => ({ state: 'note', what, advice });
 
 /** Both are seconds, and 0 means none. The kernel takes the lower one when a mount begins. */
 const REQUEST_TIMEOUTS = ['default_request_timeout', 'max_request_timeout'];

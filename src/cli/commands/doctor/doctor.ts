@@ -8,7 +8,7 @@ import { readCluster } from '../../../admin/discovery/run-state.ts';
 import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
 import { clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
-import { type Finding, failure, warning } from '../../../admin/health/finding.ts';
+import { type Finding, failure, note, warning } from '../../../admin/health/finding.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
 import { readIfThere } from '../../../io/os/cgroups.ts';
@@ -87,7 +87,7 @@ async function nameFindings(cluster: ClusterClient): Promise<readonly Finding[]>
     if (wide.length === 0) return [];
     const what = `these names may use the files of all users, as root: ${wide.join(', ')}`;
     const advice = 'to narrow one, run: ringfs client set NAME --machine, or --user ACCOUNT';
-    return [{ state: 'note', what, advice }];
+    return [note(what, advice)];
   } catch (error) {
     if (error instanceof CliError) return [];
     throw error;
