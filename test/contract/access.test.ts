@@ -129,6 +129,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   manageInvitations: ['a', 'Admin/ManageInvitations', []],
   keepVoters: ['a', 'Admin/KeepVoters', []],
   manageAlerts: ['a', 'Admin/ManageAlerts', []],
+  manageSettings: ['sa', 'Admin/ManageSettings', []],
   evict: ['a', 'Admin/Evict', []],
   listSessions: ['sca', 'Admin/ListSessions', []],
   garbage: ['a', 'Admin/Garbage', []],
@@ -211,6 +212,7 @@ before(async () => {
     redeem: reached,
     keepVoters: reached,
     alerts: reached,
+    settings: reached,
     evict: reached,
     bootstrap: reached,
   };

@@ -2,7 +2,6 @@ import { unreachable } from '../../base/assert.ts';
 import { plainBytes } from '../../base/bytes.ts';
 import { Command } from '../../gen/ringfs/v1/namespace.ts';
 import { noteReads } from './access-times.ts';
-import { changeAlerts } from './alerts.ts';
 import { applyBatch } from './batch.ts';
 import { registerBlockNode, setBlockNodeMode } from './block-nodes.ts';
 import { changeRights } from './change-rights.ts';
@@ -31,6 +30,7 @@ import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
 import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
+import { changeSetting } from './settings.ts';
 import { changeForms, forgetForms } from './tiers/forms.ts';
 import { removeTier, setTier, tickTiers } from './tiers/tiers.ts';
 import type { ApplyOutcome, StoredRows } from './types.ts';
@@ -170,8 +170,8 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
       return removeTier(rows, index, body.value);
     case 'setMilestone':
       return setMilestone(rows, index, body.value);
-    case 'changeAlerts':
-      return changeAlerts(rows, index, body.value);
+    case 'changeSetting':
+      return changeSetting(rows, index, body.value);
     case 'noteBackup':
       return noteBackup(rows, index, body.value);
     case 'tickTiers':

@@ -39,7 +39,7 @@ export const TABLE = {
   descent: 0x54,
   invitations: 0x55,
   links: 0x56,
-  alerts: 0x5d,
+  settings: 0x5d,
   lastBackups: 0x5e,
   lock: 0x60,
   quota: 0x61,

@@ -57,8 +57,8 @@ export const LEVEL = {
   shelves: 7,
   /** The same level: a command that deletes orphans is limited in extents too. */
   reapedExtents: 7,
-  /** The same level: the cluster sends alerts. */
-  alerts: 7,
+  /** The same level: the cluster keeps the settings of its alerts, backups and gateway. */
+  settings: 7,
 } as const;
 
 /** The highest level that this program knows. */
@@ -170,7 +170,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   setVotersGoal: LEVEL.invitations,
   noteReads: LEVEL.accessTimes,
   changeRights: LEVEL.permissions,
-  changeAlerts: LEVEL.alerts,
+  changeSetting: LEVEL.settings,
 };
 
 /** The same for the operations of a commit or a batch. */

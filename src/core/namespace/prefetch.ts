@@ -128,7 +128,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'setTier':
     case 'removeTier':
     case 'setMilestone':
-    case 'changeAlerts':
+    case 'changeSetting':
     case 'noteBackup':
     case 'tickTiers':
     case 'rollUp':

@@ -1,5 +1,4 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
-import { Alerts } from '../../gen/ringfs/v1/alerts.ts';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { LastBackups } from '../../gen/ringfs/v1/last_backups.ts';
@@ -43,6 +42,7 @@ import {
   XattrNamesRow,
   XattrRow,
 } from '../../gen/ringfs/v1/rows.ts';
+import { Setting } from '../../gen/ringfs/v1/settings.ts';
 import { Form, TiersRow } from '../../gen/ringfs/v1/tiers.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
 import { type Codec, encodeWith } from '../encode.ts';
@@ -172,6 +172,6 @@ export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
 export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
 export const FORM: RowCodec<Form> = codec(Form);
 export const MIRROR: RowCodec<MirrorRow> = codec(MirrorRow);
-export const ALERTS: RowCodec<Alerts> = codec(Alerts);
+export const SETTING: RowCodec<Setting> = codec(Setting);
 export const LAST_BACKUPS: RowCodec<LastBackups> = codec(LastBackups);
 export const DESCENT: RowCodec<Descent> = codec(Descent);

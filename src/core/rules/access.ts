@@ -54,6 +54,7 @@ export type AdminCase =
   | 'manageInvitations'
   | 'keepVoters'
   | 'manageAlerts'
+  | 'manageSettings'
   | 'listSessions'
   | 'evict'
   | 'garbage'
@@ -157,6 +158,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   manageInvitations: ADMINS,
   keepVoters: ADMINS,
   manageAlerts: ADMINS,
+  // Each server runs the services, and has the key that opens their settings.
+  manageSettings: OPERATION,
   // A client is told only its own.
   listSessions: ALL,
   evict: ADMINS,

@@ -13,6 +13,8 @@ import type {
   LinksReply,
   LinksRequest,
   RedeemReply,
+  SettingsReply,
+  SettingsRequest,
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
@@ -38,6 +40,7 @@ export type AuditAction =
   | 'cluster.voters'
   | 'alert.set'
   | 'alert.remove'
+  | 'setting.change'
   | 'session.evict'
   | 'member.add'
   | 'member.promote'
@@ -181,6 +184,7 @@ export function outcomeOf({
   | LinksReply
   | RedeemReply
   | AlertsReply
+  | SettingsReply
   | DoneReply): Outcome | undefined {
   switch (result?.$case) {
     case 'refused': {
@@ -207,4 +211,8 @@ export function alertDeed({ ask, dryRun }: AlertsRequest): Deed | undefined {
   if (ask.$case === 'remove') return { action: 'alert.remove', target: ask.value };
   const settings = Object.entries(ask.value).flatMap(([name, value]) => (value === undefined ? [] : name));
   return { action: 'alert.set', details: { settings } };
+}
+
+export function settingDeed({ ask }: SettingsRequest): Deed | undefined {
+  return ask?.$case === 'replace' ? { action: 'setting.change', target: ask.value.name } : undefined;
 }

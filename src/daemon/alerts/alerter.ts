@@ -1,23 +1,23 @@
 import type { ClusterReport } from '../../admin/health/cluster-report.ts';
 import { problemsOf } from '../../admin/health/problems.ts';
 import { alertTopic } from '../../admin/health/upkeep.ts';
+import { SettingStore, type StoredSetting } from '../../admin/settings/setting-store.ts';
 import { type Problem, ProblemWatch, toldAfter } from '../../core/alerts/news.ts';
-import type { AlertSettings, AlertsShown, ToldProblem } from '../../gen/ringfs/v1/alerts.ts';
-import type { SettingsWrap } from '../../io/tls/cluster-key.ts';
-import { Chore, type ChoreComponents } from '../../ports/chore.ts';
+import { AlertSettings, type AlertsShown, AlertsTold, type ToldProblem } from '../../gen/ringfs/v1/alerts.ts';
+import { Chore } from '../../ports/chore.ts';
 import type { Replica } from '../../server/meta/replica/replica.ts';
 import { ALERT_LOOKS_PER_DELAY, ALERT_ROUND_MS_MAX, ALERT_SEND_INTERVAL_MS } from '../limits.ts';
-import { AlertStore, type StoredAlerts } from './alert-store.ts';
+import { rowsOfReplica, type ServiceComponents } from '../settings/replica-settings.ts';
 import { type Channel, delaySecondsOf, nameOf, type Send, shownOf } from './channels.ts';
 import { type Message, newsMessage, testMessage } from './messages.ts';
 
-export interface AlerterComponents extends ChoreComponents {
-  /** Undefined while this server has no sound replica. */
-  readonly replica: () => Replica | undefined;
-  readonly wrap: () => SettingsWrap | undefined;
+export interface AlerterComponents extends ServiceComponents {
   readonly report: () => Promise<ClusterReport>;
   readonly send: Send;
 }
+
+const ALERTS = { name: 'alerts', settings: AlertSettings, state: AlertsTold } as const;
+type StoredAlerts = StoredSetting<AlertSettings, AlertsTold>;
 
 const TOLD = { mail: 'toldByMail', webhook: 'toldByWebhook' } as const;
 type Recipient = keyof typeof TOLD;
@@ -61,8 +61,8 @@ export class Alerter extends Chore {
     this.#id = id;
   }
 
-  storeOf(replica: Replica): AlertStore {
-    return new AlertStore(replica, this.#c.wrap());
+  storeOf(replica: Replica): SettingStore<AlertSettings, AlertsTold> {
+    return new SettingStore(ALERTS, rowsOfReplica(replica), this.#c.wrap());
   }
 
   /** Undefined if no alerts are set. */
@@ -122,7 +122,7 @@ export class Alerter extends Chore {
 
   async #watchCluster(
     replica: Replica,
-    { row, hasOldKey }: StoredAlerts,
+    stored: StoredAlerts,
     settings: AlertSettings,
     delayMs: number,
   ): Promise<void> {
@@ -130,13 +130,12 @@ export class Alerter extends Chore {
     if (report.leader !== this.#id || !replica.isLeader()) return;
     this.#problems ??= seriesOf('all is well again');
     const { told } = this.#problems;
-    await this.#tell(this.#problems, problemsOf(report), settings, delayMs, (to) => row[TOLD[to]]);
+    await this.#tell(this.#problems, problemsOf(report), settings, delayMs, (to) => stored.state[TOLD[to]]);
     await this.#sendPaced(settings, 'heartbeat', testMessage(this.#senderOf(settings)));
-    if (told.size === 0 && !hasOldKey) return;
+    if (told.size === 0) return;
     // After a failure, such as on a full disk, `told` stays, and the next round tries again.
-    const store = this.storeOf(replica);
     const known = Object.fromEntries([...told].map(([to, problems]) => [TOLD[to], problems]));
-    if (await store.replace({ ...row, ...known, sealedSettings: store.seal(settings) })) told.clear();
+    if (await this.storeOf(replica).replaceState(stored, { ...stored.state, ...known })) told.clear();
   }
 
   async #tell(

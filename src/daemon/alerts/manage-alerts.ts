@@ -10,8 +10,10 @@ import { settingsProblem } from './check-settings.ts';
 
 type Result = NonNullable<AlertsReply['result']>;
 
-/** The leader stores what it has told in the same row, so a change can meet a newer row. */
-const CHANGE_ATTEMPTS_MAX = 3;
+const stateOf = (settings: AlertSettings | undefined): Result => ({
+  $case: 'state',
+  value: { shown: settings && shownOf(settings, []) },
+});
 
 /** Answers `ringfs alert`. Each metadata server makes its own test. The leader does the rest. */
 export function manageAlerts(
@@ -63,42 +65,41 @@ async function change(
 ): Promise<Result> {
   const problem = ask.$case === 'set' ? settingsProblem(ask.value) : undefined;
   if (problem !== undefined) throw new FsError('EINVAL', problem);
-  await checkLevel(replica.state, LEVEL.alerts, 'alerts need');
+  await checkLevel(replica.state, LEVEL.settings, 'alerts need');
   const store = alerter.storeOf(replica);
   const given =
     ask.$case === 'set' ? Object.entries(ask.value).filter(([, value]) => value !== undefined) : [];
   const changed = CHANNELS.filter((channel) =>
     ask.$case === 'set' ? ask.value[channel] !== undefined : [channel, 'all'].includes(ask.value),
   );
-  for (let attempt = 1; ; attempt++) {
-    const { row, settings: before } = await store.read();
+  const settingsAfter = (before: AlertSettings | undefined): AlertSettings | undefined => {
     const settings: AlertSettings = {
       ...before,
       ...Object.fromEntries([...changed.map((channel) => [channel, undefined]), ...given]),
     };
-    const isUsed = CHANNELS.some((channel) => settings[channel] !== undefined);
-    if (!isUsed && ask.$case === 'set') {
-      throw new FsError('EINVAL', 'name a mail server, a webhook or a heartbeat first');
-    }
-    const sealedSettings = isUsed ? store.seal(settings) : new Uint8Array();
-    const state = { $case: 'state', value: { shown: isUsed ? shownOf(settings, []) : undefined } } as const;
-    if (dryRun) return state;
-    const [failure] = attempt === 1 ? await failuresOf(alerter, settings, changed) : [];
-    if (failure !== undefined) {
-      throw new FsError(
-        'EIO',
-        `nothing was changed, because the test of the ${failure.channel} from ${replica.id} has failed: ${failure.reason}`,
-      );
-    }
-    // A new recipient knows of no problem yet.
-    const toldByMail = changed.includes('mail') ? [] : row.toldByMail;
-    const toldByWebhook = changed.includes('webhook') ? [] : row.toldByWebhook;
-    if (!(await store.replace({ ...row, sealedSettings, toldByMail, toldByWebhook }))) {
-      if (attempt < CHANGE_ATTEMPTS_MAX) continue;
-      throw new FsError('ESTALE', 'the alerts were changed meanwhile; run the command again');
-    }
-    for (const channel of changed) alerter.works(channel);
-    void alerter.wake();
-    return state;
+    if (CHANNELS.some((channel) => settings[channel] !== undefined)) return settings;
+    if (ask.$case === 'remove') return undefined;
+    throw new FsError('EINVAL', 'name a mail server, a webhook or a heartbeat first');
+  };
+  const planned = settingsAfter((await store.read()).settings);
+  if (planned !== undefined) store.checkKey();
+  if (dryRun) return stateOf(planned);
+  const [failure] = planned === undefined ? [] : await failuresOf(alerter, planned, changed);
+  if (failure !== undefined) {
+    throw new FsError(
+      'EIO',
+      `nothing was changed, because the test of the ${failure.channel} from ${replica.id} has failed: ${failure.reason}`,
+    );
   }
+  const { settings } = await store.change(async ({ settings: before, state }) => ({
+    settings: settingsAfter(before),
+    // A new recipient knows of no problem yet.
+    state: {
+      toldByMail: changed.includes('mail') ? [] : state.toldByMail,
+      toldByWebhook: changed.includes('webhook') ? [] : state.toldByWebhook,
+    },
+  }));
+  for (const channel of changed) alerter.works(channel);
+  void alerter.wake();
+  return stateOf(settings);
 }

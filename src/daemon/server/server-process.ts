@@ -41,6 +41,8 @@ import { send } from '../alerts/channels.ts';
 import { manageAlerts } from '../alerts/manage-alerts.ts';
 import { GroupKeeper } from '../group-keeper.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
+import { manageSettings } from '../settings/replica-settings.ts';
+import { Resealer } from '../settings/resealer.ts';
 import { BlockRole } from './block-role.ts';
 import { enrolmentHandlers } from './enrolment-handlers.ts';
 import { eraseStep, isErasure } from './erasure.ts';
@@ -82,6 +84,7 @@ export class ServerProcess implements MetricsSource {
   readonly #ownHealth = new OwnHealth();
   readonly #monitor: HealthMonitor;
   readonly #alerter: Alerter;
+  readonly #resealer: Resealer;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -114,15 +117,16 @@ export class ServerProcess implements MetricsSource {
       },
       { id: options.id, clusterId: options.clusterId },
     );
+    const services = {
+      ...{ timers: this.#timers, logger, signal: this.#stopping.signal },
+      replica: () => (this.#meta?.replica.started === true ? this.#meta.replica : undefined),
+      wrap: () => keys?.clusterKey?.settingsWrap,
+    };
     this.#alerter = new Alerter(
-      {
-        ...{ timers: this.#timers, logger, signal: this.#stopping.signal, send },
-        replica: () => (this.#meta?.replica.started === true ? this.#meta.replica : undefined),
-        wrap: () => keys?.clusterKey?.settingsWrap,
-        report: () => clusterReport([{ id: options.id, address: options.advertise }]),
-      },
+      { ...services, send, report: () => clusterReport([{ id: options.id, address: options.advertise }]) },
       options.id,
     );
+    this.#resealer = new Resealer(services);
     logSwitches(logger);
     limitHeapGrowth('server');
     this.#startedMs = this.#timers.nowMs();
@@ -160,6 +164,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#supervised !== undefined) {
       void this.#groupKeeper().run(this.#stopping.signal);
       this.#alerter.start();
+      this.#resealer.start();
     }
     this.#state = 'running';
   }
@@ -302,6 +307,7 @@ export class ServerProcess implements MetricsSource {
         this.#meta === undefined ? refused() : forSender(request, await this.#meta.server.clients(request)),
       sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
       alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
+      settings: (request) => manageSettings(this.#meta?.replica, request),
       bootstrap: async (request) => firstStart.answer(request),
     };
   }

@@ -27,9 +27,11 @@ import {
   memberDeed,
   nodeDeed,
   outcomeOf,
+  settingDeed,
   upgradeDeed,
 } from '../../core/rules/audit.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
+import { settingsRequest } from '../../core/rules/settings.ts';
 import type {
   AlertsReply,
   AlertsRequest,
@@ -59,6 +61,8 @@ import type {
   ServerStatus,
   SessionsReply,
   SessionsRequest,
+  SettingsReply,
+  SettingsRequest,
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
@@ -119,6 +123,7 @@ export interface AdminHandlers {
   redeem(request: RedeemRequest, guest: Guest): Promise<RedeemReply>;
   keepVoters(request: SetVotersGoal): Promise<DoneReply>;
   alerts(request: AlertsRequest): Promise<AlertsReply>;
+  settings(request: SettingsRequest): Promise<SettingsReply>;
   sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
   evict(request: EvictRequest): Promise<DoneReply>;
   bootstrap(request: BootstrapRequest): Promise<BootstrapReply>;
@@ -355,6 +360,14 @@ export class GrpcServer {
         audited(audit, ({ goal }) => ({ action: 'cluster.voters', details: { goal } }), handlers.keepVoters),
       ),
       manageAlerts: unary(admit, 'manageAlerts', alertsRequest, audited(audit, alertDeed, handlers.alerts)),
+      // Servers only store the state of their services, many times a day.
+      manageSettings: unary(admit, 'manageSettings', settingsRequest, (request, peer) =>
+        audited(
+          peer.who?.role === 'server' ? undefined : audit,
+          settingDeed,
+          handlers.settings,
+        )(request, peer),
+      ),
       listSessions: unary(admit, 'listSessions', sessionsRequest, handlers.sessions),
       evict: unary(
         admit,

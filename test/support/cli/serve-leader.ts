@@ -38,6 +38,7 @@ export async function serveAsLeader(
     redeem: unexpected,
     keepVoters: unexpected,
     alerts: unexpected,
+    settings: unexpected,
     evict: unexpected,
     bootstrap: unexpected,
     ...handlers,

@@ -48,6 +48,7 @@ async function serve(
     redeem: unexpected,
     keepVoters: unexpected,
     alerts: unexpected,
+    settings: unexpected,
     evict: unexpected,
     bootstrap: unexpected,
   });

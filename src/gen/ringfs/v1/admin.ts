@@ -27,6 +27,7 @@ import {
   Time,
 } from "./namespace.ts";
 import { RaftAdmission } from "./raft.ts";
+import { Setting } from "./settings.ts";
 import { Tier } from "./tiers.ts";
 
 export const BootstrapState = {
@@ -867,6 +868,33 @@ export interface AlertsReply {
 export interface AlertsState {
   /** absent if no alerts are set */
   shown?: AlertsShown | undefined;
+}
+
+/** Reads or replaces the row of a service. Only the leader answers. */
+export interface SettingsRequest {
+  ask:
+    | //
+    /** the name */
+    { $case: "read"; value: string }
+    | { $case: "replace"; value: Setting }
+    | undefined;
+}
+
+export interface SettingsReply {
+  result: { $case: "state"; value: SettingsState } | //
+  /** the leader; empty if it is unknown */
+  { $case: "notLeader"; value: ServerAddress } | //
+  /** the reason, for people */
+  { $case: "refused"; value: string } | undefined;
+}
+
+export interface SettingsState {
+  /** for `read` */
+  row?:
+    | Setting
+    | undefined;
+  /** for `replace`; false if the row had another version */
+  isReplaced: boolean;
 }
 
 /** A client revokes the key of this connection. It is done too if that key has ended before. */
@@ -6598,6 +6626,192 @@ export const AlertsState: MessageFns<AlertsState> = {
             }
 
             message.shown = AlertsShown.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSettingsRequest(): SettingsRequest {
+  return { ask: undefined };
+}
+
+export const SettingsRequest: MessageFns<SettingsRequest> = {
+  encode(message: SettingsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.ask?.$case) {
+      case "read":
+        writer.uint32(10).string(message.ask.value);
+        break;
+      case "replace":
+        Setting.encode(message.ask.value, writer.uint32(18).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SettingsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSettingsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ask = { $case: "read", value: reader.string() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ask = { $case: "replace", value: Setting.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSettingsReply(): SettingsReply {
+  return { result: undefined };
+}
+
+export const SettingsReply: MessageFns<SettingsReply> = {
+  encode(message: SettingsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "state":
+        SettingsState.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SettingsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSettingsReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "state", value: SettingsState.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSettingsState(): SettingsState {
+  return { row: undefined, isReplaced: false };
+}
+
+export const SettingsState: MessageFns<SettingsState> = {
+  encode(message: SettingsState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.row !== undefined) {
+      Setting.encode(message.row, writer.uint32(10).fork()).join();
+    }
+    if (message.isReplaced !== false) {
+      writer.uint32(16).bool(message.isReplaced);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SettingsState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSettingsState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.row = Setting.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isReplaced = reader.bool();
             continue;
           }
         }

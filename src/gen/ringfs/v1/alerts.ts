@@ -40,11 +40,8 @@ export interface MailSettings {
   to: string[];
 }
 
-/** The row. Also the command that replaces it, if the row still has this `version`. */
-export interface Alerts {
-  version: number;
-  /** AlertSettings, encrypted with the key of the cluster; empty: there are none */
-  sealedSettings: Uint8Array;
+/** The state of the setting `alerts`. */
+export interface AlertsTold {
   toldByMail: ToldProblem[];
   toldByWebhook: ToldProblem[];
 }
@@ -267,28 +264,22 @@ export const MailSettings: MessageFns<MailSettings> = {
   },
 };
 
-function createBaseAlerts(): Alerts {
-  return { version: 0, sealedSettings: new Uint8Array(0), toldByMail: [], toldByWebhook: [] };
+function createBaseAlertsTold(): AlertsTold {
+  return { toldByMail: [], toldByWebhook: [] };
 }
 
-export const Alerts: MessageFns<Alerts> = {
-  encode(message: Alerts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.version !== 0) {
-      writer.uint32(8).uint64(message.version);
-    }
-    if (message.sealedSettings.length !== 0) {
-      writer.uint32(18).bytes(message.sealedSettings);
-    }
+export const AlertsTold: MessageFns<AlertsTold> = {
+  encode(message: AlertsTold, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.toldByMail) {
-      ToldProblem.encode(v!, writer.uint32(26).fork()).join();
+      ToldProblem.encode(v!, writer.uint32(10).fork()).join();
     }
     for (const v of message.toldByWebhook) {
-      ToldProblem.encode(v!, writer.uint32(34).fork()).join();
+      ToldProblem.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): Alerts {
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertsTold {
     const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
@@ -297,36 +288,20 @@ export const Alerts: MessageFns<Alerts> = {
     (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseAlerts();
+      const message = createBaseAlertsTold();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
           case 1: {
-            if (tag !== 8) {
-              break;
-            }
-
-            message.version = longToNumber(reader.uint64());
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.sealedSettings = reader.bytes();
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
+            if (tag !== 10) {
               break;
             }
 
             message.toldByMail.push(ToldProblem.decode(reader, reader.uint32()));
             continue;
           }
-          case 4: {
-            if (tag !== 34) {
+          case 2: {
+            if (tag !== 18) {
               break;
             }
 
@@ -579,17 +554,6 @@ export const AlertFailure: MessageFns<AlertFailure> = {
     }
   },
 };
-
-function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
-  if (num > globalThis.Number.MAX_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
-  }
-  if (num < globalThis.Number.MIN_SAFE_INTEGER) {
-    throw new globalThis.Error("Value is smaller than Number.MIN_SAFE_INTEGER");
-  }
-  return num;
-}
 
 interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;

@@ -6,10 +6,10 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { Alerts } from "./alerts.ts";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
 import { ChangeMirror } from "./mirror.ts";
+import { Setting } from "./settings.ts";
 import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
 
@@ -737,7 +737,7 @@ export interface Command {
     | { $case: "setVotersGoal"; value: SetVotersGoal }
     | { $case: "noteReads"; value: NoteReads }
     | { $case: "changeRights"; value: ChangeRights }
-    | { $case: "changeAlerts"; value: Alerts }
+    | { $case: "changeSetting"; value: Setting }
     | undefined;
 }
 
@@ -6091,8 +6091,8 @@ export const Command: MessageFns<Command> = {
       case "changeRights":
         ChangeRights.encode(message.body.value, writer.uint32(1058).fork()).join();
         break;
-      case "changeAlerts":
-        Alerts.encode(message.body.value, writer.uint32(1130).fork()).join();
+      case "changeSetting":
+        Setting.encode(message.body.value, writer.uint32(1130).fork()).join();
         break;
     }
     return writer;
@@ -6532,7 +6532,7 @@ export const Command: MessageFns<Command> = {
               break;
             }
 
-            message.body = { $case: "changeAlerts", value: Alerts.decode(reader, reader.uint32()) };
+            message.body = { $case: "changeSetting", value: Setting.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -42,6 +42,8 @@ import {
   ServerStatus,
   SessionsReply,
   SessionsRequest,
+  SettingsReply,
+  SettingsRequest,
   StatusRequest,
   UpgradeReply,
   UpgradeRequest,
@@ -277,6 +279,15 @@ export const AdminService = {
     responseSerialize: (value: AlertsReply): Buffer => Buffer.from(AlertsReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): AlertsReply => AlertsReply.decode(value),
   },
+  manageSettings: {
+    path: "/ringfs.v1.Admin/ManageSettings" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SettingsRequest): Buffer => Buffer.from(SettingsRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SettingsRequest => SettingsRequest.decode(value),
+    responseSerialize: (value: SettingsReply): Buffer => Buffer.from(SettingsReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SettingsReply => SettingsReply.decode(value),
+  },
   listSessions: {
     path: "/ringfs.v1.Admin/ListSessions" as const,
     requestStream: false as const,
@@ -322,6 +333,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   redeem: handleUnaryCall<RedeemRequest, RedeemReply>;
   keepVoters: handleUnaryCall<SetVotersGoal, DoneReply>;
   manageAlerts: handleUnaryCall<AlertsRequest, AlertsReply>;
+  manageSettings: handleUnaryCall<SettingsRequest, SettingsReply>;
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
   evict: handleUnaryCall<EvictRequest, DoneReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;

@@ -9,6 +9,7 @@ import { decodeCommand } from '../../../../src/core/namespace/apply.ts';
 import { NAMESPACE_VERSIONS } from '../../../../src/core/namespace/level.ts';
 import { Alerter } from '../../../../src/daemon/alerts/alerter.ts';
 import { manageAlerts } from '../../../../src/daemon/alerts/manage-alerts.ts';
+import { Resealer } from '../../../../src/daemon/settings/resealer.ts';
 import type { AlertsRequest } from '../../../../src/gen/ringfs/v1/admin.ts';
 import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
 import { NotLeaderError, type Replica } from '../../../../src/server/meta/replica/replica.ts';
@@ -68,12 +69,17 @@ function site(formatVersion = NAMESPACE_VERSIONS.newest) {
       risks: [...now.risks, ...upkeep],
     } as unknown as ClusterReport;
   };
+  const servicesOf = (id: string) => ({
+    ...{ timers, logger: new RecordingLogger(), signal: new AbortController().signal },
+    replica: () => (now.down.includes(id) ? undefined : replicaOf(id)),
+    wrap: () => (now.keys.length === 0 ? undefined : ClusterKey.parse(now.keys.join('\n')).settingsWrap),
+  });
+  new Resealer(servicesOf('s1')).start();
   const alerterOf = (id: string) =>
     new Alerter(
       {
-        ...{ timers, logger: new RecordingLogger(), signal: new AbortController().signal, report },
-        replica: () => (now.down.includes(id) ? undefined : replicaOf(id)),
-        wrap: () => (now.keys.length === 0 ? undefined : ClusterKey.parse(now.keys.join('\n')).settingsWrap),
+        ...servicesOf(id),
+        report,
         send: async (settings, channel, { subject }) => {
           if (settings[channel] === undefined) return undefined;
           if (now.broken.includes(channel)) return 'refused';

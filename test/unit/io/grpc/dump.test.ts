@@ -40,6 +40,7 @@ describe('a dump over gRPC', () => {
       redeem: unused,
       keepVoters: unused,
       alerts: unused,
+      settings: unused,
       evict: unused,
       bootstrap: unused,
     };
