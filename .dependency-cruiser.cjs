@@ -75,9 +75,9 @@ module.exports = {
     ),
     forbid(
       'base-imports-nothing',
-      'base is vocabulary. Its one library is pure.',
+      'base is vocabulary. Its libraries are pure.',
       { path: '^src/base' },
-      { pathNot: '^(src/base|node_modules/iconv-lite/)' },
+      { pathNot: '^(src/base|node_modules/(iconv-lite|@date-fns/tz)/)' },
     ),
     forbid(
       'core-is-pure',
