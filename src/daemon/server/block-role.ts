@@ -138,7 +138,17 @@ export class BlockRole {
     const open = (onIndexDamaged: (reason: string) => void): Promise<BlockStore> =>
       openBlockStore(
         path.join(data, 'block'),
-        { timers, random: systemRandom, logger, onIndexDamaged, share, waits, signal, onRebuilt },
+        {
+          timers,
+          random: systemRandom,
+          logger,
+          onIndexDamaged,
+          share,
+          waits,
+          workers: LOOP_WORKERS,
+          signal,
+          onRebuilt,
+        },
         {
           clusterId,
           nodeId: id,

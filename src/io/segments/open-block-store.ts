@@ -8,7 +8,10 @@ import { localSegmentFiles } from './files.ts';
 import { openSegmentStore, type SegmentStoreComponents, type SegmentStoreOptions } from './segment-store.ts';
 
 export interface BlockStoreComponents
-  extends Pick<SegmentStoreComponents, 'timers' | 'random' | 'logger' | 'waits' | 'signal' | 'onRebuilt'> {
+  extends Pick<
+    SegmentStoreComponents,
+    'timers' | 'random' | 'logger' | 'waits' | 'workers' | 'signal' | 'onRebuilt'
+  > {
   /** Called when the index is damaged, or names a deleted segment. The next opening mends it. */
   readonly onIndexDamaged: (reason: string) => void;
   /** The threads of the disk. Default: a share for this store alone. */

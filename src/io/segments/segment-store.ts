@@ -3,6 +3,7 @@ import { Semaphore } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, SEGMENT_SIZE_BYTES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
+import { NO_WORKERS } from '../../content/block-coding.ts';
 import { storedBlock } from '../../content/compressed-block.ts';
 import type { DiskCursor } from '../../gen/ringfs/v1/block.ts';
 import {
@@ -21,6 +22,7 @@ import {
   type StoreFiles,
   type StoreInspection,
 } from '../../ports/block-store.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import { ClientWaits } from '../../ports/client-waits.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
@@ -51,6 +53,8 @@ export interface SegmentStoreComponents extends RecoveryControl {
   readonly onIndexDamaged?: (reason: string) => Promise<void>;
   /** Compaction gives way to these clients. Default: there are none. */
   readonly waits?: ClientWaits;
+  /** Hashes the blocks that compaction moves. Default: the calling thread, at once. */
+  readonly workers?: BlockWorkers;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -185,6 +189,7 @@ class SegmentStore implements BlockStore {
     const relocation = new Relocation({
       index: this.#index,
       gate: this.#gate,
+      workers: components.workers ?? NO_WORKERS,
       read: (id, place) => readBlock(this.#readers, { storeId: this.#storeId, id, place }),
       append: (change, content) => this.#append(change, content),
     });

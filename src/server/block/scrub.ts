@@ -42,8 +42,8 @@ export function scrubTurn(pace: JobPace, bytes: number, signal: AbortSignal): Pr
 /**
  * Finds damaged copies that no reader meets, and has them replaced from other nodes. Every minute
  * it lets the store inspect some of its files. In a pass it reads and hashes all blocks, in the
- * order of the disk. A pass goes on after a restart. A block that compaction moves before its turn
- * is left to the next pass.
+ * order of the disk. A pass goes on after a restart. Compaction hashes the blocks that it moves,
+ * and leaves a damaged one in its place for the pass.
  */
 export class Scrub extends Chore {
   readonly #c: ScrubComponents;

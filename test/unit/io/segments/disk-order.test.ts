@@ -51,6 +51,19 @@ describe('the blocks of a store in the order of the disk', () => {
     await again.close();
   });
 
+  it('include a damaged one, although compaction rewrites its segment during the pass', async (t) => {
+    const [fixture, store] = await filled(t);
+    const { next } = await store.listInDiskOrder(undefined, 3);
+    // The last segment is full, so all that moves lies behind the end of the pass.
+    for (const block of testBlocks(2, 4000, 100)) await store.put(block);
+    await flipByte(fixture.path(2), 256 + 1_000);
+    for (const id of ids.slice(6, 8)) await store.delete(id);
+    await store.reclaim();
+    const rest = await listed(store, next);
+    assert.deepEqual([rest.includes(ids[4]!), rest.includes(ids[5]!)], [true, false]);
+    await store.close();
+  });
+
   const damages: Record<string, (fixture: SegmentFixture) => unknown> = {
     'the first header is damaged': (f) => flipByte(f.path(2), 256 + 30),
     'the last header is damaged': (f) => flipByte(f.path(2), 256 + 3 * RECORD_BYTES + 30),
