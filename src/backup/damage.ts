@@ -46,9 +46,10 @@ export class DamageCheck {
 
   /** Compares each listed block with its hash. */
   async readBundles(bundles: Bundles): Promise<void> {
-    await forEachOf(bundles, BUNDLES_IN_FLIGHT_MAX, (bundle) => {
+    await forEachOf(bundles, BUNDLES_IN_FLIGHT_MAX, async (bundle) => {
       this.#options.signal?.throwIfAborted();
-      return this.#read(bundle);
+      await this.#read(bundle);
+      this.#options.onBundle?.(bundle);
     });
   }
 

@@ -1,15 +1,23 @@
 import * as z from 'zod';
+import { equalBytes, toHex } from '../base/bytes.ts';
+import type { Random } from '../base/random.ts';
 import { type Standing, standingOf } from '../core/namespace/cluster-copies.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { HASHED_NAME } from './catalog.ts';
+import { EncryptedStore } from './encrypted-store.ts';
 import { type Backup, isSameSource, knows, MANIFESTS, type Origin, type Source } from './manifests.ts';
 import { decoded } from './named-objects.ts';
+import { readObject } from './read-object.ts';
 
 const MARKER = 'ringfs-backup.json';
+/** The marker of a place with a password has the salt, without which nothing can be read. */
+const MARKER_COPY = 'ringfs-backup.copy.json';
 const FORMAT = 1;
-const REPLACE_MARKER =
-  'make a backup in a new place, of any cluster with the same key file, and copy this file from there';
+const FORMAT_WITH_PASSWORD = 2;
+const SALT_BYTES = 16;
+const PASSWORD_LENGTH_MIN = 12;
+const REPLACE_MARKER = `put ${MARKER_COPY} in its place; if there is none, make a backup in a new place, of any cluster with the same key file, and copy this file from there`;
 
 const schema = z.object({
   format: z.number(),
@@ -17,12 +25,51 @@ const schema = z.object({
   identity: z.string().default(''),
   /** The name of its content key. Empty without encryption. */
   contentKey: z.string().default(''),
+  password: z.object({ salt: z.hex().length(2 * SALT_BYTES), check: z.string() }).optional(),
 });
 
 export type Marker = Omit<z.infer<typeof schema>, 'format'>;
 
-/** Undefined if the place has no marker and no backup. Throws BackupError, ObjectStoreError. */
+const formatOf = ({ password }: Marker): number => (password === undefined ? FORMAT : FORMAT_WITH_PASSWORD);
+
+const passwordOf = (store: ObjectStore): Marker['password'] =>
+  store instanceof EncryptedStore ? store.password : undefined;
+
+/**
+ * Undefined if the place has no marker and no backup. Throws BackupError, also if `store` lacks the
+ * password of the place, and ObjectStoreError.
+ */
 export async function readMarker(store: ObjectStore): Promise<Marker | undefined> {
+  const marker = await storedMarker(store);
+  const given = passwordOf(store);
+  if (marker === undefined || marker.password?.check === given?.check) return marker;
+  if (given === undefined) {
+    throw new BackupError('these backups have a password', 'name a file that has it with --password-file');
+  }
+  if (marker.password !== undefined) {
+    throw new BackupError('the password is wrong', `if it is right, compare ${MARKER} with ${MARKER_COPY}`);
+  }
+  throw new BackupError(
+    'these backups have no password',
+    'leave it out; only a new, empty place can get one',
+  );
+}
+
+/** The same place, through its password. A new place gets this password. Throws as `readMarker`. */
+export async function withPassword(
+  store: ObjectStore,
+  password: string,
+  random: Random,
+): Promise<ObjectStore> {
+  const marker = await storedMarker(store);
+  if (marker === undefined && password.length < PASSWORD_LENGTH_MIN) {
+    throw new BackupError(`the password of a new place needs at least ${PASSWORD_LENGTH_MIN} characters`);
+  }
+  const salt = marker?.password?.salt ?? toHex(random.bytes(SALT_BYTES));
+  return await EncryptedStore.over(store, password, salt);
+}
+
+async function storedMarker(store: ObjectStore): Promise<Marker | undefined> {
   const bytes = await store.get(MARKER);
   if (bytes === undefined) {
     for await (const name of store.list(`${MANIFESTS}/`)) {
@@ -35,9 +82,9 @@ export async function readMarker(store: ObjectStore): Promise<Marker | undefined
   if (marker === undefined) {
     throw new BackupError(`${MARKER} is damaged`, REPLACE_MARKER);
   }
-  if (marker.format === FORMAT) return marker;
+  if (marker.format === formatOf(marker)) return marker;
   throw new BackupError(
-    `${MARKER} has format version ${marker.format}; this RingFS reads version ${FORMAT}`,
+    `${MARKER} has format version ${marker.format}; this RingFS reads up to version ${FORMAT_WITH_PASSWORD}`,
     'use the newer RingFS',
   );
 }
@@ -122,10 +169,15 @@ export async function checkClaim(
  */
 export async function claim(store: ObjectStore, own: Marker, adopts: boolean): Promise<void> {
   const marker = await checkClaim(store, own, adopts);
-  if (marker?.identity === own.identity) return;
-  const bytes = new TextEncoder().encode(`${JSON.stringify({ format: FORMAT, ...own })}\n`);
-  await store.put(MARKER, bytes, { ifAbsent: marker === undefined });
-  if ((await readMarker(store))?.identity !== own.identity) {
-    throw new BackupError('another cluster has just taken it', 'name another place');
+  const next = { identity: own.identity, contentKey: own.contentKey, password: passwordOf(store) };
+  const bytes = new TextEncoder().encode(`${JSON.stringify({ format: formatOf(next), ...next })}\n`);
+  if (marker?.identity !== own.identity) {
+    await store.put(MARKER, bytes, { ifAbsent: marker === undefined });
+    if ((await readMarker(store))?.identity !== own.identity) {
+      throw new BackupError('another cluster has just taken it', 'name another place');
+    }
   }
+  if (next.password === undefined) return;
+  const copy = await readObject(store, MARKER_COPY);
+  if (copy === undefined || !equalBytes(copy, bytes)) await store.put(MARKER_COPY, bytes);
 }

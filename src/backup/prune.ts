@@ -1,3 +1,4 @@
+import { filtered } from '../base/async.ts';
 import { msOfInstant } from '../base/instant.ts';
 import { blockOfForm, formOf } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
@@ -111,13 +112,6 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   await lock.delete(sweep.garbage());
   await catalog.update(objectNames(kept, indexes), catalogued);
   return { ...pruned, bytes: sweep.keptBytes };
-}
-
-async function* filtered<T>(
-  items: AsyncIterable<T> | Iterable<T>,
-  keeps: (item: T) => boolean,
-): AsyncGenerator<T, void> {
-  for await (const item of items) if (keeps(item)) yield item;
 }
 
 /** Whether a directory loses its last backup with foreign bytes. Then no unused block may stay. */

@@ -1,4 +1,6 @@
+import { filtered } from '../base/async.ts';
 import { isDirectory } from '../base/posix.ts';
+import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { DamageError } from './backup-error.ts';
 import { entriesBelow } from './browse.ts';
 import { type CheckOptions, DamageCheck } from './damage.ts';
@@ -13,6 +15,8 @@ export interface VerifyOptions {
   readonly fast: boolean;
   /** Also reads the indexed copies that these backups do not use. A later one may build on them. */
   readonly withUnused?: boolean;
+  /** Reads only one of `parts` shares of the bundles, from 1 on. Known damage counts too. */
+  readonly part?: { readonly number: number; readonly parts: number } | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress: (bytes: number, total: number) => void;
 }
@@ -32,6 +36,9 @@ export interface Verified {
   readonly isNoted: boolean;
 }
 
+/** The name of a bundle ends with random digits. */
+const partOf = (name: string, parts: number): number => 1 + (Number.parseInt(name.slice(-8), 16) % parts);
+
 /** Checks all that these backups need. Throws ObjectStoreError. */
 export async function verify(
   repository: Repository,
@@ -44,17 +51,26 @@ export async function verify(
     backups.map(({ page }) => page),
     options.signal,
   );
-  let total = 0;
-  for await (const { size } of index.bundlesWith(blocks)) total += size;
+  const { part } = options;
+  const isRead = ({ name }: Bundle): boolean =>
+    part === undefined || partOf(name, part.parts) === part.number;
+  let [total, listed] = [0, 0];
+  for await (const bundle of filtered(index.bundlesWith(blocks), isRead)) {
+    total += bundle.size;
+    listed += bundle.blocks.length;
+  }
   let bytes = 0;
   const onBundle: CheckOptions['onBundle'] = ({ size }) => {
     bytes += size;
     options.onProgress(Math.min(bytes, total), total);
   };
   const check = new DamageCheck(repository, { signal: options.signal, onBundle });
-  const damaged = await lostPages.addAll(await (options.fast ? check.probe(blocks) : check.read(blocks)));
+  if (part !== undefined) await check.readBundles(filtered(index.bundlesWith(blocks), isRead));
+  const lacking = part ? index.lacking(blocks) : options.fast ? check.probe(blocks) : check.read(blocks);
+  const damaged = await lostPages.addAll(await lacking);
   if (options.withUnused === true && !options.fast) {
-    await new DamageCheck(repository, { signal: options.signal }).readBundles(index.unusedBy(blocks));
+    const unused = filtered(index.unusedBy(blocks), isRead);
+    await new DamageCheck(repository, { signal: options.signal }).readBundles(unused);
   }
   const affected = [];
   for (const backup of damaged.size === 0 ? [] : backups) {
@@ -68,7 +84,7 @@ export async function verify(
   }
   const unindexed = await index.withCopies(damaged, (count) => count === 0);
   return {
-    blocks: blocks.size,
+    blocks: part === undefined ? blocks.size : listed,
     bytes,
     damagedBlocks: damaged.size,
     damagedObjects,

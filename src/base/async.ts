@@ -293,3 +293,10 @@ export class Semaphore {
     }
   }
 }
+
+export async function* filtered<T>(
+  items: AsyncIterable<T> | Iterable<T>,
+  keeps: (item: T) => boolean,
+): AsyncGenerator<T, void> {
+  for await (const item of items) if (keeps(item)) yield item;
+}

@@ -1,6 +1,6 @@
 /** Spans of time as operators write them. */
 
-const MINUTE = 60;
+export const MINUTE = 60;
 export const HOUR = 3_600;
 export const DAY = 86_400;
 

@@ -42,3 +42,14 @@ export const ALERT_LOOKS_PER_DELAY = 4;
 export const ALERT_SEND_TIMEOUT_MS = 15_000;
 /** Pause after a message that has failed, and after a heartbeat. */
 export const ALERT_SEND_INTERVAL_MS = 60_000;
+
+/** The leader looks at the schedules of the backups, and asks about each run, this often. */
+export const BACKUP_LOOK_MS = 2_000;
+export const BACKUP_ASK_TIMEOUT_MS = 5_000;
+/** After so long without an answer, another server gets the backup. A restart takes less. */
+export const BACKUP_SILENCE_MS_MAX = 30_000;
+/** A server stops a backup about which no leader has asked for so long. */
+export const BACKUP_UNASKED_MS_MAX = 120_000;
+export const BACKUP_CHECK_MS_MAX = 120_000;
+/** A stopped backup writes the index of what it has sent. systemd waits 60 s for the server. */
+export const BACKUP_STOP_GRACE_MS = 30_000;

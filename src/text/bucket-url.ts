@@ -13,6 +13,9 @@ export interface BucketFlags {
 
 const REGION_DEFAULT = 'us-east-1';
 
+/** Any URL counts, so that one of another kind gets an error and is not taken for a path. */
+export const isBucketUrl = (place: string): boolean => /^[a-z0-9]+:\/\//i.test(place);
+
 export function parseEndpoint(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !['http:', 'https:'].includes(url.protocol) || url.search + url.hash !== '') {

@@ -89,3 +89,5 @@ function ifValid(text: string, parse: (text: string) => unknown): unknown {
     throw error;
   }
 }
+
+export const BACKUP_PASSWORD_VARIABLE = 'RINGFS_BACKUP_PASSWORD';

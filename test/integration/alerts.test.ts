@@ -8,11 +8,11 @@ import { runRingfs } from '../support/processes/run-ringfs.ts';
 import { ServerGroup } from '../support/processes/server-group.ts';
 import { until } from '../support/processes/test-cluster.ts';
 
-const PASSWORD = 'MAIL#SECRET';
+const PASSWORD = 'A LONG#SECRET';
 
 useCommandThread();
 
-it('alerts outlive the server that took them, and no output has their secrets', async (t) => {
+it('alerts and backups outlive the server that took them, and no output has their secrets', async (t) => {
   const group = await ServerGroup.make(3, 0);
   t.after(() => group.close());
   const [mail, hook] = [await serveMail(t, { user: 'me', password: PASSWORD }), await serveWebhook(t)];
@@ -49,6 +49,9 @@ it('alerts outlive the server that took them, and no output has their secrets', 
     async () => (await runRingfs('alert', 'test', '--servers', group.addresses())).status === 0,
   );
   assert.match(await run('alert', 'show'), /mail: to it@example.org.*\nwebhook: at 127.0.0.1:\d+\n/);
+  const place = path.join(group.root, 'place');
+  const schedule = ['backup', 'schedule', place, '--password-file', password, '--verify-days', '0'];
+  assert.match(await run(...schedule, '--at', '3:15', '--zone', 'UTC'), /each day at 03:15 UTC/);
   await run('meta', 'dump', '--out', dump);
   await run('alert', 'set', '--delay', '2s');
 
@@ -60,6 +63,9 @@ it('alerts outlive the server that took them, and no output has their secrets', 
     (await mailWith(`- ${leader} at ${group.address(leader)} does not answer`)).raw,
     /To do: start it/,
   );
+  const [{ record }] = JSON.parse(await run('backup', 'run', '--json')).schedules;
+  assert.ok(record.madeMs > 0 && record.madeBy !== leader);
+  assert.match(await run('backup', 'list', place, '--password-file', password), /│ \/ /);
   await group.kill(group.founders.find((id) => id !== leader)!);
   await mailWith('there is no leader');
   await until('the webhook has it too', () =>

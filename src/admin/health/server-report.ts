@@ -11,6 +11,7 @@ import type {
   ServerStatus,
   SilentClient,
 } from '../../gen/ringfs/v1/admin.ts';
+import type { BackupsShown } from '../../gen/ringfs/v1/backup_schedules.ts';
 import type { JobStatus, NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { LastBackup } from '../../gen/ringfs/v1/last_backups.ts';
 import { BlockNodeMode, type ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
@@ -52,6 +53,7 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   /** The same. Absent if the cluster has no part in a mirror. */
   readonly mirror?: MirrorReport | undefined;
   /** The same. The newest complete backup of each directory. Absent below level 6. */
+  readonly backups?: BackupsShown | undefined;
   readonly lastBackups?: readonly LastBackup[] | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;
@@ -137,6 +139,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     ...(status.lastBackups && { lastBackups: status.lastBackups.backups }),
     ...(status.jobs.length > 0 && { jobs: status.jobs }),
+    ...(status.backups && { backups: status.backups }),
     alerts: status.alerts,
     nowMs: status.nowMs,
     grace: status.grace,

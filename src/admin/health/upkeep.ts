@@ -2,6 +2,7 @@
 
 import { formatBytes } from '../../text/output.ts';
 import { formatDuration } from '../../text/values.ts';
+import { scheduledBackupRisks } from './backup-report.ts';
 import { ageText } from './faults.ts';
 import { about, type Finding, warning } from './finding.ts';
 import type { RingReport, ServerReport } from './server-report.ts';
@@ -11,7 +12,12 @@ const USED_PERCENT_MAX = 80;
 export const alertTopic = (channel: string): string => `alerts ${channel}`;
 
 export function upkeepRisks(servers: readonly ServerReport[], leader: ServerReport): Finding[] {
-  const risks = [...servers.flatMap(spaceRisk), ...backupRisk(leader), ...alertRisks(leader)];
+  const risks = [
+    ...servers.flatMap(spaceRisk),
+    ...scheduledBackupRisks(leader),
+    ...backupRisk(leader),
+    ...alertRisks(leader),
+  ];
   return risks.map((risk) => ({ ...risk, isUpkeep: true }));
 }
 

@@ -1,13 +1,12 @@
-import { readFileSync } from 'node:fs';
 import { askLeader } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
-import { decodeTextFile } from '../../base/text-file.ts';
 import { settingsProblem } from '../../daemon/alerts/check-settings.ts';
 import type { AlertsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { AlertSettings, AlertsShown, MailSettings } from '../../gen/ringfs/v1/alerts.ts';
 import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { didOrWould, dryRunJson, report } from '../../text/output.ts';
+import { readPassword } from '../../text/password-file.ts';
 import { formatDuration } from '../../text/values.ts';
 import type { AlertSetFlags } from '../definitions/alerts.ts';
 
@@ -38,14 +37,6 @@ function linesOf(shown: AlertsShown): string[] {
       : `it expects a backup within ${formatDuration(1_000 * backupWithinSeconds)}`,
     ...failures.map(({ channel, reason }) => `the ${channel} cannot be used: ${reason}`),
   ];
-}
-
-function readPassword(file: string): string {
-  try {
-    return decodeTextFile(readFileSync(file)).replace(/\r?\n$/, '');
-  } catch (error) {
-    throw new CliError(`cannot read ${file}: ${(error as Error).message}`, 'correct --password-file');
-  }
 }
 
 function mailOf({ mailTo, smtp, mailFrom, passwordFile }: AlertSetFlags): MailSettings | undefined {

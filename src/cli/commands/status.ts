@@ -1,6 +1,7 @@
 import { withAddresses } from '../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type ReportWithSpace, withFreeSpace } from '../../admin/free-space.ts';
+import { scheduledBackupNotes } from '../../admin/health/backup-report.ts';
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { lineOf } from '../../admin/health/finding.ts';
@@ -118,6 +119,7 @@ function notesOn(report: ReportWithSpace): string[] {
     ...(freeBytes === null ? [] : [`${formatBytes(freeBytes)} are free for files, as df shows`]),
     ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),
     ...servers.flatMap(backupNotes),
+    ...servers.flatMap(scheduledBackupNotes),
     ...servers.flatMap(({ tiers = [] }) => tierLines(tiers, tierWorkOf(servers))),
     ...servers.flatMap(({ mirror }) => (mirror === undefined ? [] : mirrorLines(mirror))),
     ...servers.flatMap(clientNotes),

@@ -1,6 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
+import { BACKUP_KEEP_MAX, SCHEDULE_DEFAULTS, VERIFY_PARTS_MAX } from '../../core/rules/backup-schedules.ts';
 import { READABLE_CLASSES } from '../../io/objects/s3-warnings.ts';
+import { BACKUP_PASSWORD_VARIABLE } from '../../text/settings.ts';
+import { parseMinute, parseZone } from '../../text/time-of-day.ts';
 import { duration, integer } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
@@ -10,18 +13,36 @@ import { ofBucket } from './tier.ts';
 const BACKUP_HELP = `
 A backup is one moment of a directory, with all content and attributes. Backups in one place share
 their blocks. The key, region and endpoint of a bucket are found as the aws command finds them.
-Only create and restore need a running cluster.
+The commands list, ls, verify, repair and prune need no running cluster.
 Examples:
+  ringfs backup schedule /backup/ringfs --at 02:30   # the cluster makes one each night
   ringfs backup create /mnt/usb/ringfs               # the first one
   ringfs backup create /mnt/usb/ringfs --existing    # fails if the disk is not mounted
-  ringfs backup create s3://bucket/prefix --every 1d --keep 14
   ringfs backup ls -l s3://bucket/prefix /project
   ringfs backup restore s3://bucket/prefix
   ringfs backup restore /mnt/usb/ringfs --path /project/main.c --to /project/main.c.old`;
 
 const RETRY_SECONDS_DEFAULT = 120;
 
-const parseCount = integer(1, 100_000);
+const parseCount = integer(1, BACKUP_KEEP_MAX);
+const parsePeriods = integer(0, BACKUP_KEEP_MAX);
+
+const ZONE_HELP = 'such as Europe/Berlin (default: that of this machine)';
+const keepHelp = (periods: string): string => `the last backup of each of so many ${periods} stays`;
+
+function parsePart(text: string): { readonly number: number; readonly parts: number } {
+  const [number = 0, parts = 0] = /^(\d+)\/(\d+)$/.exec(text)?.slice(1).map(Number) ?? [];
+  if (number >= 1 && number <= parts && parts <= VERIFY_PARTS_MAX) return { number, parts };
+  throw new InvalidArgumentError(`Write one of up to ${VERIFY_PARTS_MAX} parts, such as 1/30.`);
+}
+
+const rotating = sharedOptions((command) =>
+  command
+    .option('--keep-daily <n>', keepHelp('days'), parseCount)
+    .option('--keep-weekly <n>', keepHelp('weeks'), parseCount)
+    .option('--keep-monthly <n>', keepHelp('months'), parseCount)
+    .option('--zone <name>', `of those days, ${ZONE_HELP}`, parseZone),
+);
 
 function parseName(text: string): string {
   if (/^[0-9a-f]{4,64}$/.test(text)) return text;
@@ -46,14 +67,24 @@ const add = (backup: Command, name: string) =>
       RETRY_SECONDS_DEFAULT,
     )
     .option('--scratch <dir>', 'for the index of a large place (default: TMPDIR, or else /var/tmp)')
-    .hook('preAction', async () => (await import('../commands/backup/session.ts')).adoptBackupMemory());
+    .option(
+      '--password-file <file>',
+      `encrypts a new place, and opens it (default: ${BACKUP_PASSWORD_VARIABLE})`,
+    )
+    .addOption(new Option('--scheduled', 'a server runs this command').hideHelp())
+    .hook('preAction', async (command) =>
+      (await import('../commands/backup/session.ts')).adoptBackupMemory(command.opts().scheduled),
+    );
 
 export function addBackup(root: Command) {
   const backup = root
     .command('backup')
-    .description('backups in a directory or a bucket: create, list, ls, verify, repair, prune, restore')
+    .description(
+      'backups in a directory or a bucket: schedule, create, list, ls, verify, repair, prune, restore',
+    )
     .addHelpText('after', BACKUP_HELP);
-  const create = takingTreePaths(writing(add(backup, 'create')), pathOption)
+  addSchedules(backup);
+  const create = takingTreePaths(rotating(writing(add(backup, 'create'))), pathOption)
     .description('save one moment of the tree; it sends only what is new')
     .option('--path <dir>', 'the directory of the tree', '/')
     .option('--every <time>', 'go on running, and make a backup in each such period', duration(1, 365 * DAY))
@@ -77,19 +108,61 @@ export function addBackup(root: Command) {
 
 export type CreateFlags = Flags<typeof addBackup, 'create'>;
 
+function addSchedules(backup: Command) {
+  const { path, keepDaily, keepWeekly, keepMonthly, verifyDays } = SCHEDULE_DEFAULTS;
+  const load = () => import('../commands/backup/scheduled.ts');
+  const schedule = takingTreePaths(writing(add(backup, 'schedule')), pathOption)
+    .description('let the cluster make a backup each day, delete old ones, and verify a part')
+    .option('--path <dir>', `the directory of the tree (default: ${path})`)
+    .option('--at <time>', 'time of day (default: 02:30)', parseMinute)
+    .option('--zone <name>', `of that time, ${ZONE_HELP}`, parseZone)
+    .option('--keep-daily <n>', `${keepHelp('days')} (default: ${keepDaily})`, parsePeriods)
+    .option('--keep-weekly <n>', `${keepHelp('weeks')} (default: ${keepWeekly})`, parsePeriods)
+    .option('--keep-monthly <n>', `${keepHelp('months')} (default: ${keepMonthly})`, parsePeriods)
+    .option(
+      '--verify-days <n>',
+      `read all backups once in so many days, or 0 (default: ${verifyDays})`,
+      integer(0, VERIFY_PARTS_MAX),
+    )
+    .option('--yes', 'also if the rotation deletes backups that the place has')
+    .addOption(dryRun())
+    .addHelpText('after', '\nIf the place has a schedule, the options that you leave out stay as they are.');
+  schedule.action(lazily(() => import('../commands/backup/set-schedule.ts'), 'runSchedule'));
+  askingLeader(backup.command('schedules'))
+    .description('show the scheduled backups, and how their last runs went')
+    .action(lazily(load, 'runSchedules'));
+  askingLeader(backup.command('run'), 'give up when the cluster does not answer for this time')
+    .description('let the cluster make a scheduled backup now, and wait for it')
+    .argument('[place]', 'of the schedule (default: all)')
+    .action(lazily(load, 'runNow'));
+  askingLeader(backup.command('unschedule'))
+    .description('end a schedule; its backups stay')
+    .argument('<place>', 'of the schedule')
+    .addOption(dryRun())
+    .action(lazily(load, 'runUnschedule'));
+  return { schedule };
+}
+
+export type ScheduleFlags = Flags<typeof addSchedules, 'schedule'>;
+
 function addUpkeep(backup: Command) {
   const list = add(backup, 'list').description('show the backups');
   list.action(lazily(() => import('../commands/backup/upkeep.ts'), 'runList'));
   const verify = writing(add(backup, 'verify'))
     .description('read all blocks, compare them with their hashes, and name the files that lack any')
     .option('--backup <name>', 'only this one', parseName)
-    .option('--fast', 'read the trees, and only look whether the content is there');
+    .option('--fast', 'read the trees, and only look whether the content is there')
+    .addOption(
+      new Option('--part <k/n>', 'read only one of n parts of the content')
+        .argParser(parsePart)
+        .conflicts('fast'),
+    );
   verify.action(lazily(() => import('../commands/backup/upkeep.ts'), 'runVerify'));
   const repair = writing(add(backup, 'repair'))
     .description('rebuild damaged or lost indexes from the bundles, and give up missing backups')
     .addOption(dryRun());
   repair.action(lazily(() => import('../commands/backup/upkeep.ts'), 'runRepair'));
-  const prune = guarded(writing(add(backup, 'prune')), { durations: ['--keep-within'] })
+  const prune = guarded(rotating(writing(add(backup, 'prune'))), { durations: ['--keep-within'] })
     .description('delete old backups, and the blocks that only they have')
     .option('--keep <n>', 'the newest so many of each directory stay', parseCount)
     .option(

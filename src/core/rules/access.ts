@@ -53,6 +53,7 @@ export type AdminCase =
   | 'revokeOwnKey'
   | 'manageInvitations'
   | 'keepVoters'
+  | 'backupJob'
   | 'manageAlerts'
   | 'manageSettings'
   | 'listSessions'
@@ -157,6 +158,7 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   revokeOwnKey: ['client'],
   manageInvitations: ADMINS,
   keepVoters: ADMINS,
+  backupJob: OPERATION,
   manageAlerts: ADMINS,
   // Each server runs the services, and has the key that opens their settings.
   manageSettings: OPERATION,

@@ -26,6 +26,8 @@ export interface Command {
   readonly detached: boolean;
   /** The child appends its output to this file. Default: the output of this process. */
   readonly logFile?: string;
+  /** The caller reads the output, from `process`. */
+  readonly pipes?: boolean;
 }
 
 /** One run of a ringfs process, which reports to its parent over IPC. */
@@ -39,12 +41,12 @@ export class Child {
   failure: ChildMessage | undefined;
   readonly #detached: boolean;
 
-  constructor({ program, args, env, detached, logFile }: Command) {
-    const output = logFile === undefined ? 'inherit' : openLog(logFile);
+  constructor({ program, args, env, detached, logFile, pipes = false }: Command) {
+    const output = logFile === undefined ? (pipes ? 'pipe' : 'inherit') : openLog(logFile);
     try {
       this.process = spawn(program, args, { stdio: ['ignore', output, output, 'ipc'], detached, env });
     } finally {
-      if (output !== 'inherit') closeSync(output);
+      if (typeof output === 'number') closeSync(output);
     }
     this.#detached = detached;
     const [ended, outcome] = [deferred<string>(), deferred<ChildMessage | undefined>()];

@@ -39,6 +39,7 @@ import { CliError } from '../../text/cli-error.ts';
 import { Alerter } from '../alerts/alerter.ts';
 import { send } from '../alerts/channels.ts';
 import { manageAlerts } from '../alerts/manage-alerts.ts';
+import { BackupService } from '../backups/backup-service.ts';
 import { GroupKeeper } from '../group-keeper.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { manageSettings } from '../settings/replica-settings.ts';
@@ -84,6 +85,7 @@ export class ServerProcess implements MetricsSource {
   readonly #ownHealth = new OwnHealth();
   readonly #monitor: HealthMonitor;
   readonly #alerter: Alerter;
+  readonly #backups: BackupService;
   readonly #resealer: Resealer;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
@@ -126,6 +128,7 @@ export class ServerProcess implements MetricsSource {
       { ...services, send, report: () => clusterReport([{ id: options.id, address: options.advertise }]) },
       options.id,
     );
+    this.#backups = new BackupService(services, options);
     this.#resealer = new Resealer(services);
     logSwitches(logger);
     limitHeapGrowth('server');
@@ -164,6 +167,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#supervised !== undefined) {
       void this.#groupKeeper().run(this.#stopping.signal);
       this.#alerter.start();
+      this.#backups.start();
       this.#resealer.start();
     }
     this.#state = 'running';
@@ -306,6 +310,7 @@ export class ServerProcess implements MetricsSource {
       clients: async (request) =>
         this.#meta === undefined ? refused() : forSender(request, await this.#meta.server.clients(request)),
       sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
+      backupJob: (request) => this.#backups.answer(request),
       alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
       settings: (request) => manageSettings(this.#meta?.replica, request),
       bootstrap: async (request) => firstStart.answer(request),
@@ -387,7 +392,7 @@ export class ServerProcess implements MetricsSource {
     };
   }
 
-  async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients' | 'alerts' | 'nowMs'>> {
+  async #ofLeader(): Promise<Partial<ServerStatus>> {
     const replica = this.#meta?.replica;
     if (replica?.isLeader() !== true) return {};
     const [lastBackups, alerts, clients = []] = await Promise.all([
@@ -397,6 +402,7 @@ export class ServerProcess implements MetricsSource {
     ]);
     return {
       lastBackups,
+      backups: await this.#backups.shown(replica),
       alerts: this.#alerter.shown(alerts),
       nowMs: msOfInstant(this.#timers.wallTime()),
       suspendedClients: clients.filter(({ suspended }) => suspended === true).length,

@@ -30,6 +30,7 @@ import {
   settingDeed,
   upgradeDeed,
 } from '../../core/rules/audit.ts';
+import { backupJobRequest } from '../../core/rules/backup-schedules.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
 import { settingsRequest } from '../../core/rules/settings.ts';
 import type {
@@ -66,6 +67,7 @@ import type {
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
+import type { BackupJobReply, BackupJobRequest } from '../../gen/ringfs/v1/backup_schedules.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import { HealthReply, HealthRequest } from '../../gen/ringfs/v1/health.ts';
 import { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
@@ -122,6 +124,7 @@ export interface AdminHandlers {
   invitations(request: InvitationsRequest, peer: AuditPeer): Promise<InvitationsReply>;
   redeem(request: RedeemRequest, guest: Guest): Promise<RedeemReply>;
   keepVoters(request: SetVotersGoal): Promise<DoneReply>;
+  backupJob(request: BackupJobRequest): Promise<BackupJobReply>;
   alerts(request: AlertsRequest): Promise<AlertsReply>;
   settings(request: SettingsRequest): Promise<SettingsReply>;
   sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
@@ -277,6 +280,7 @@ export class GrpcServer {
               tiers: [],
               mirror: undefined,
               lastBackups: undefined,
+              backups: undefined,
               alerts: undefined,
             }
           : all;
@@ -359,6 +363,7 @@ export class GrpcServer {
         votersGoalRequest,
         audited(audit, ({ goal }) => ({ action: 'cluster.voters', details: { goal } }), handlers.keepVoters),
       ),
+      backupJob: unary(admit, 'backupJob', backupJobRequest, handlers.backupJob),
       manageAlerts: unary(admit, 'manageAlerts', alertsRequest, audited(audit, alertDeed, handlers.alerts)),
       // Servers only store the state of their services, many times a day.
       manageSettings: unary(admit, 'manageSettings', settingsRequest, (request, peer) =>

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { link, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { lchown, link, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { assert } from '../../base/assert.ts';
 import {
@@ -46,6 +46,7 @@ export class FolderStore implements ObjectStore {
     try {
       await this.#make(folder);
       await writeFile(draft, bytes, { flag: 'wx', mode: 0o600, flush: true });
+      await this.#giveAway(draft);
       await (ifAbsent ? renameIfAbsent : rename)(draft, target);
       await syncDirectory(folder);
     } catch (error) {
@@ -59,8 +60,17 @@ export class FolderStore implements ObjectStore {
     if (this.#made.has(folder)) return;
     if (folder !== this.#root) await this.#make(path.dirname(folder));
     await mkdir(folder, { mode: 0o700 }).catch(unlessCode('EEXIST'));
+    if (folder !== this.#root) await this.#giveAway(folder);
     await syncDirectory(path.dirname(folder));
     this.#made.add(folder);
+  }
+
+  /** What root makes belongs to the owner of the folder, such as the user of a server. */
+  async #giveAway(file: string): Promise<void> {
+    if (process.getuid?.() !== 0) return;
+    const { uid, gid } = await stat(this.#root);
+    // Some file systems have one owner for all files, and refuse the call.
+    if (uid !== 0) await lchown(file, uid, gid).catch(unlessCode('EPERM'));
   }
 
   async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
@@ -118,7 +128,7 @@ export class FolderStore implements ObjectStore {
   /** Objects are private, so the owner of the folder cannot read those of another user. */
   async warnings(): Promise<string[]> {
     const owner = (await stat(this.#root).catch(() => undefined))?.uid;
-    if (owner === undefined || owner === process.getuid?.()) return [];
+    if (owner === undefined || [owner, 0].includes(process.getuid?.() ?? 0)) return [];
     return [`${this.#root} belongs to the user ${owner}, who cannot read what this user writes there`];
   }
 

@@ -180,6 +180,14 @@ export class S3Store implements ObjectStore {
     return warningsOf({ endpoint: this.#bucket.endpoint, prefix: this.#prefix, versioning, lifecycle });
   }
 
+  /** The key of the requests. Undefined if it expires, as that of a role does. */
+  async lastingKey(): Promise<{ accessKeyId: string; secretAccessKey: string } | undefined> {
+    const { accessKeyId, secretAccessKey, sessionToken } = await this.#ask(({ client }) =>
+      client.config.credentials(),
+    );
+    return sessionToken === undefined ? { accessKeyId, secretAccessKey } : undefined;
+  }
+
   /** Requests are still sent, but none waits for the store any more. */
   stopWaiting(): void {
     this.#waits.abort();

@@ -37,6 +37,7 @@ export async function serveAsLeader(
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,
+    backupJob: unexpected,
     alerts: unexpected,
     settings: unexpected,
     evict: unexpected,

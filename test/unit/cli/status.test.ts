@@ -47,6 +47,7 @@ async function serve(
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,
+    backupJob: unexpected,
     alerts: unexpected,
     settings: unexpected,
     evict: unexpected,

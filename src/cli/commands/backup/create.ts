@@ -2,7 +2,7 @@ import { withFiles } from '../../../admin/file-session.ts';
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
 import { createBackup, originOf } from '../../../backup/create.ts';
 import { type Backup, readManifests, timeOf } from '../../../backup/manifests.ts';
-import { checkClaim, checkOwner, readMarker } from '../../../backup/marker.ts';
+import { checkClaim, checkOwner, type Marker, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
 import { Retention } from '../../../backup/retention.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
@@ -11,6 +11,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { attrIn, namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
+import { reportToParent } from '../../../daemon/local-cluster/ringfs-child.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
@@ -19,10 +20,13 @@ import { printable, warn } from '../../../text/terminal-text.ts';
 import type { CreateFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
+import { type KeepFlags, keepingOf } from './keeping.ts';
 import { jsonOf, noBaseText, OMITTED, pathsText, prunedLines, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { markerOf, type Place, refuseMachine, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
+
+type PlanFlags = KeepFlags & Pick<CreateFlags, 'path' | 'existing' | 'adopt' | 'allowStale'>;
 
 export async function runCreate(typed: string, flags: CreateFlags, everyLacksUnit: boolean): Promise<void> {
   const path = textOfNames(await atPath(flags.path, namesOf(flags.path)));
@@ -30,7 +34,11 @@ export async function runCreate(typed: string, flags: CreateFlags, everyLacksUni
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
         refuseMachine(client);
-        await checkPlace(place, typed, hasBackups ? { ...flags, existing: true } : flags);
+        if (!(await checkPlace(place, hasBackups ? { ...flags, existing: true } : flags))) {
+          warn(
+            `${printable(typed)} has no backups, so this is the first one of a new place\n  if it should have some, check the path and its disk; --existing makes this an error`,
+          );
+        }
         await (flags.dryRun === true ? showPlan : createAndPrune)(place, client, { ...flags, path }, onMade);
       }),
     );
@@ -42,20 +50,15 @@ export async function runCreate(typed: string, flags: CreateFlags, everyLacksUni
   await onSchedule(new SystemTimers(), flags.every * 1000, timesMs.at(-1), once);
 }
 
-/** A disk that is not mounted looks like an empty place. Throws BackupError. */
-async function checkPlace(
-  { store, folder }: Place,
-  typed: string,
-  { existing, force }: CreateFlags,
-): Promise<void> {
+/**
+ * Returns whether the place has a marker. A disk that is not mounted looks like an empty place.
+ * Throws BackupError.
+ */
+export async function checkPlace({ store, folder }: Place, { existing, force }: PlanFlags): Promise<boolean> {
   const marker = await (existing === true ? markerOf : readMarker)(store);
   if (folder !== undefined && force !== true) checkDisk(folder);
-  if (marker === undefined) {
-    warn(
-      `${printable(typed)} has no backups, so this is the first one of a new place\n  if it should have some, check the path and its disk; --existing makes this an error`,
-    );
-  }
   for (const warning of (await store.warnings?.()) ?? []) warn(warning);
+  return marker !== undefined;
 }
 
 /** Undefined unless the cluster is a standby. Throws CliError if it may be far behind. */
@@ -88,15 +91,25 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
   return state.row?.source?.timeMs || undefined;
 }
 
-async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
-  const { path, keep = Number.POSITIVE_INFINITY, force } = flags;
+/** Makes the checks of a backup, and tells what its prune would delete. Writes nothing. */
+export async function planOf(
+  place: Place,
+  client: TreeClient,
+  flags: PlanFlags,
+): Promise<{ readonly removed: Backup[]; readonly marker: Marker }> {
+  const keeping = keepingOf(flags) ?? { newest: Number.POSITIVE_INFINITY };
   const [components, directory, adopts] = await prepare(place, client, flags);
   await checkClaim(place.store, components.cluster, adopts);
   const { backups } = await readManifests(place.store);
   const origin = await originOf(components, directory);
   if (!adopts) checkOwner(backups, origin);
-  const retention = new Retention({ newest: keep, onlyPath: path, onlyOrigin: origin, force }, Date.now());
-  const removed = retention.removedAfter(backups, origin);
+  const retention = new Retention({ ...keeping, onlyPath: flags.path, onlyOrigin: origin }, Date.now());
+  return { removed: retention.removedAfter(backups, origin), marker: components.cluster };
+}
+
+async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
+  const { path } = flags;
+  const { removed } = await planOf(place, client, flags);
   report(flags, { path, removed: removed.map(jsonOf), dryRun: true }, [
     ...removed.map((backup) => `  ${textOf(backup)}`),
     `would make a backup of ${path}, and delete ${numbered(removed.length, 'backup')}`,
@@ -116,7 +129,8 @@ async function createAndPrune(
   );
   onMade?.();
   place.bar.end();
-  if (place.folder !== undefined) rememberDisk(place.folder);
+  if (flags.scheduled === true) reportToParent({ ready: {} });
+  else if (place.folder !== undefined) rememberDisk(place.folder);
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
   if (flags.json !== true) printLines([made]);
   if (noBase !== undefined && !isNewPlace) warn(noBaseText(noBase));
@@ -125,8 +139,9 @@ async function createAndPrune(
   else await tellCluster(client, backup, place.signal);
   let pruned: Pruned | undefined;
   try {
-    if (flags.keep !== undefined) {
-      const keeping = { newest: flags.keep, onlyPath: flags.path, onlyOrigin: backup, force: flags.force };
+    const kept = keepingOf(flags);
+    if (kept !== undefined) {
+      const keeping = { ...kept, onlyPath: flags.path, onlyOrigin: backup };
       place.scratch.clear();
       pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
     }
@@ -166,7 +181,7 @@ const seesOnlyPart = ({ rights }: TreeClient): boolean =>
 async function prepare(
   place: Place,
   client: TreeClient,
-  { path, adopt, allowStale }: CreateFlags,
+  { path, adopt, allowStale }: PlanFlags,
 ): Promise<Parameters<typeof createBackup>> {
   const { meta, blocks } = client;
   const attr = await atPath(

@@ -3,8 +3,10 @@ import { hostname } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { LockComponents } from '../../../backup/lock.ts';
-import { type Marker, readMarker } from '../../../backup/marker.ts';
+import { type Marker, readMarker, withPassword } from '../../../backup/marker.ts';
 import { Scratch } from '../../../backup/scratch/scratch.ts';
+import { getOrInsert } from '../../../base/get-or-insert.ts';
+import { MIB } from '../../../base/limits.ts';
 import { FolderStore } from '../../../io/objects/folder-store.ts';
 import { S3Store, type S3WriteOptions } from '../../../io/objects/s3-store.ts';
 import { isDiskFull } from '../../../io/os/disk-usage.ts';
@@ -18,15 +20,20 @@ import { limitHeapGrowth } from '../../../io/unstable/heap-growth.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ContentKey } from '../../../ports/transport-keys.ts';
-import { bucketOf } from '../../../text/bucket-url.ts';
+import { bucketOf, isBucketUrl } from '../../../text/bucket-url.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
+import { readPassword } from '../../../text/password-file.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { BACKUP_PASSWORD_VARIABLE } from '../../../text/settings.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { Stopped, untilSignal } from '../../../text/until-signal.ts';
 import type { PlaceFlags } from '../../definitions/backup.ts';
 
 const FULL_HINT = 'make room on that disk; a prune needs some too, for a new index';
+
+/** A scheduled backup runs beside a server, which needs its own memory. */
+const SCHEDULED_MEMORY_BYTES = 512 * MIB;
 
 export interface Place extends LockComponents {
   readonly scratch: Scratch;
@@ -38,7 +45,7 @@ export interface Place extends LockComponents {
 }
 
 function storeAt(place: string, flags: PlaceFlags & S3WriteOptions): Pick<Place, 'store' | 'folder'> {
-  if (/^[a-z0-9]+:\/\//i.test(place)) {
+  if (isBucketUrl(place)) {
     const options = { ...flags, patienceMs: flags.retryFor * 1000 };
     return { store: new S3Store(bucketOf(place, flags), options), folder: undefined };
   }
@@ -75,24 +82,36 @@ function checkedScratch(typed: string): string {
 }
 
 /** Must come before the process makes its client. */
-export function adoptBackupMemory(): void {
-  adoptQuietly({ roles: ['client', 'backup'] });
+export function adoptBackupMemory(isScheduled = false): void {
+  adoptQuietly({ roles: ['client', 'backup'], bytes: isScheduled ? SCHEDULED_MEMORY_BYTES : undefined });
   limitHeapGrowth('client');
+}
+
+/** By file. A pipe can be read only once. */
+const passwords = new Map<string, string>();
+
+/** Throws CliError. */
+export function passwordOf({ passwordFile }: Pick<PlaceFlags, 'passwordFile'>): string | undefined {
+  if (passwordFile === undefined) return process.env[BACKUP_PASSWORD_VARIABLE] || undefined;
+  const password = getOrInsert(passwords, passwordFile, () => readPassword(passwordFile));
+  if (password !== '') return password;
+  throw usageError(printable(`${passwordFile} has no password`));
 }
 
 /** Runs `work` with a directory or a bucket. A signal aborts it. Throws CliError. */
 export async function withPlace<T>(
   place: string,
-  flags: PlaceFlags,
+  flags: PlaceFlags & { readonly password?: string | undefined },
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
+  const password = flags.password ?? passwordOf(flags);
   const { store, folder } = storeAt(place, flags);
   using bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   const reason = new Stopped();
   const file = new TemporaryPageFile(flags.scratch === undefined ? undefined : checkedScratch(flags.scratch));
   try {
     const key = processKeys()?.contentKey;
-    const parts = { store, folder, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
+    const parts = { folder, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
     return await untilSignal(reason, (signal) => {
       if (store instanceof S3Store) signal.addEventListener('abort', () => store.stopWaiting());
       const pause = async (): Promise<void> => {
@@ -100,9 +119,13 @@ export async function withPlace<T>(
         signal.throwIfAborted();
       };
       const scratch = new Scratch({ file, pause }, memoryBudget().shares.scratchBytes);
-      return work({ ...parts, scratch, signal }).catch((error: unknown) => {
-        throw signal.aborted ? reason : error;
-      });
+      const open = async (): Promise<ObjectStore> =>
+        password === undefined ? store : await withPassword(store, password, systemRandom);
+      return open()
+        .then((opened) => work({ ...parts, store: opened, scratch, signal }))
+        .catch((error: unknown) => {
+          throw signal.aborted ? reason : error;
+        });
     });
   } catch (error) {
     if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);

@@ -18,6 +18,7 @@ import {
 import { printable } from '../../../text/terminal-text.ts';
 import type { PlaceFlags, PruneFlags, RepairFlags, VerifyFlags } from '../../definitions/backup.ts';
 import { manifestsOf } from './chosen-entry.ts';
+import { keepingOf } from './keeping.ts';
 import { jsonOf, missingText, pathLines, prunedLines, textOf } from './report.ts';
 import { markerOf, withPlace } from './session.ts';
 
@@ -62,6 +63,7 @@ export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
     const onProgress = (bytes: number, total: number): void => bar.show(bytes, total, formatBytes(total));
     const found = await verify(await Repository.open(place, marker, key), backups, {
       fast,
+      part: flags.part,
       withUnused: flags.backup === undefined,
       signal,
       onProgress,
@@ -72,7 +74,7 @@ export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
     const affected = found.affected.map(({ backup, ...rest }) => ({ name: shortName(backup.id), ...rest }));
     const unlisted = found.unlistedObjects > 0 && { unlistedObjects: found.unlistedObjects };
     const ok = damagedBlocks + damagedObjects.length + unreadable.length === 0;
-    const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
+    const sum = `${flags.part ? `part ${flags.part.number} of ${flags.part.parts}: ` : ''}${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
     report(
       flags,
       { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, ...unlisted, affected },
@@ -129,9 +131,14 @@ export const runRepair = (typed: string, flags: RepairFlags): Promise<void> =>
   });
 
 export async function runPrune(typed: string, flags: PruneFlags): Promise<void> {
-  const { keep, keepWithin, force, dryRun = false } = flags;
-  if ((keep ?? keepWithin) === undefined) throw usageError('say what stays, with --keep or --keep-within');
-  const keeping = { newest: keep ?? 1, withinMs: keepWithin && keepWithin * 1000, force };
+  const { dryRun = false } = flags;
+  const keeping = keepingOf(flags);
+  if (keeping === undefined) {
+    throw usageError(
+      'say what stays, with --keep or --keep-within',
+      'or name a rotation, such as --keep-daily 7',
+    );
+  }
   await withPlace(typed, flags, async (place) => {
     const pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, dryRun);
     report(

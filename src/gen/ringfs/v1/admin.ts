@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AlertSettings, AlertsShown } from "./alerts.ts";
+import { BackupsShown } from "./backup_schedules.ts";
 import { JobStatus, NodeInfo } from "./block.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
@@ -388,6 +389,10 @@ export interface ServerStatus {
     | undefined;
   /** those of the leader that are under way */
   jobs: JobStatus[];
+  /** on the leader; not for the key of a client */
+  backups?:
+    | BackupsShown
+    | undefined;
   /** on the leader, if any are set; not for the key of a client */
   alerts?:
     | AlertsShown
@@ -2732,6 +2737,7 @@ function createBaseServerStatus(): ServerStatus {
     memory: undefined,
     votersGoal: undefined,
     jobs: [],
+    backups: undefined,
     alerts: undefined,
     nowMs: undefined,
   };
@@ -2846,6 +2852,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     for (const v of message.jobs) {
       JobStatus.encode(v!, writer.uint32(1530).fork()).join();
+    }
+    if (message.backups !== undefined) {
+      BackupsShown.encode(message.backups, writer.uint32(1682).fork()).join();
     }
     if (message.alerts !== undefined) {
       AlertsShown.encode(message.alerts, writer.uint32(1538).fork()).join();
@@ -3155,6 +3164,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.jobs.push(JobStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 210: {
+            if (tag !== 1682) {
+              break;
+            }
+
+            message.backups = BackupsShown.decode(reader, reader.uint32());
             continue;
           }
           case 192: {

@@ -48,6 +48,7 @@ import {
   UpgradeReply,
   UpgradeRequest,
 } from "./admin.ts";
+import { BackupJobReply, BackupJobRequest } from "./backup_schedules.ts";
 import { BlockReply, BlockRequest } from "./block.ts";
 import { HealthReply, HealthRequest } from "./health.ts";
 import { MetaReply, MetaRequest } from "./meta.ts";
@@ -270,6 +271,15 @@ export const AdminService = {
     responseSerialize: (value: DoneReply): Buffer => Buffer.from(DoneReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): DoneReply => DoneReply.decode(value),
   },
+  backupJob: {
+    path: "/ringfs.v1.Admin/BackupJob" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: BackupJobRequest): Buffer => Buffer.from(BackupJobRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): BackupJobRequest => BackupJobRequest.decode(value),
+    responseSerialize: (value: BackupJobReply): Buffer => Buffer.from(BackupJobReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): BackupJobReply => BackupJobReply.decode(value),
+  },
   manageAlerts: {
     path: "/ringfs.v1.Admin/ManageAlerts" as const,
     requestStream: false as const,
@@ -332,6 +342,7 @@ export interface AdminServer extends UntypedServiceImplementation {
   manageInvitations: handleUnaryCall<InvitationsRequest, InvitationsReply>;
   redeem: handleUnaryCall<RedeemRequest, RedeemReply>;
   keepVoters: handleUnaryCall<SetVotersGoal, DoneReply>;
+  backupJob: handleUnaryCall<BackupJobRequest, BackupJobReply>;
   manageAlerts: handleUnaryCall<AlertsRequest, AlertsReply>;
   manageSettings: handleUnaryCall<SettingsRequest, SettingsReply>;
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;

@@ -39,6 +39,7 @@ describe('a dump over gRPC', () => {
       invitations: unused,
       redeem: unused,
       keepVoters: unused,
+      backupJob: unused,
       alerts: unused,
       settings: unused,
       evict: unused,

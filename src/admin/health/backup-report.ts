@@ -1,0 +1,47 @@
+/** What `ringfs status` and the alerts say of the scheduled backups. */
+
+import { overdueMs } from '../../core/backups/rounds.ts';
+import type { BackupFailure, BackupShown } from '../../gen/ringfs/v1/backup_schedules.ts';
+import { ageText } from './faults.ts';
+import { about, type Finding, warning } from './finding.ts';
+import type { ServerReport } from './server-report.ts';
+
+/** Servers with the same reason are named together. The first has made the last backup. */
+export function failuresText(failures: readonly BackupFailure[]): string {
+  const reasons = [...new Set(failures.map(({ reason }) => reason))];
+  const serversWith = (reason: string): string[] =>
+    failures.flatMap((each) => (each.reason === reason ? each.server : []));
+  return reasons.map((reason) => `on ${serversWith(reason).join(', ')}: ${reason}`).join('; ');
+}
+
+function riskOf({ record }: BackupShown, nowMs: number): Finding | undefined {
+  const { place, failures, attempt } = record!;
+  const ageMs = overdueMs(record!, nowMs);
+  if (failures.length > 0) {
+    const again = 'it is tried again by itself, or now with: ringfs backup run';
+    const advice = [failures[0]!.advice, again].filter((text) => text !== '').join('; ');
+    return warning(`the backup to ${place} has failed ${failuresText(failures)}`, advice);
+  }
+  if (ageMs === undefined) return undefined;
+  const advice = attempt ? `see the log of ${attempt.server}, which is at work` : 'see the log of the leader';
+  return warning(`no backup to ${place} has been finished for ${ageText(ageMs)}`, advice);
+}
+
+export function scheduledBackupRisks({ id, backups, nowMs = 0 }: ServerReport): Finding[] {
+  if (backups?.isLocked === true) {
+    const what = `no backups are made, because the key of ${id} does not open their schedules`;
+    return [about('backups', warning(what, 'set them again: ringfs backup schedule PLACE'))];
+  }
+  return (backups?.schedules ?? []).flatMap((shown) => {
+    const risk = riskOf(shown, nowMs);
+    return risk === undefined ? [] : about(`backup ${shown.record!.place}`, risk);
+  });
+}
+
+export function scheduledBackupNotes({ backups, nowMs = 0 }: ServerReport): string[] {
+  return (backups?.schedules ?? []).flatMap(({ record }) => {
+    const { place, attempt } = record!;
+    if (attempt === undefined) return [];
+    return `${attempt.server} has been backing up to ${place} for ${ageText(Math.max(0, nowMs - attempt.beganMs))}`;
+  });
+}

@@ -1,0 +1,89 @@
+/** The commands for the backups that the cluster makes by itself. */
+
+import type { ClusterFlags } from '../../../admin/discovery/find-servers.ts';
+import { failuresText } from '../../../admin/health/backup-report.ts';
+import { backupsShown, recordOf, withRecord } from '../../../admin/settings/backup-schedules.ts';
+import { dueMs } from '../../../core/backups/rounds.ts';
+import type { BackupShown } from '../../../gen/ringfs/v1/backup_schedules.ts';
+import { SystemTimers } from '../../../io/os/system-timers.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { whenText } from '../../../text/local-time.ts';
+import { didOrWould, dryRunJson, report } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { placeNameOf, planText, schedulesOf } from './schedule-store.ts';
+
+const POLL_INTERVAL_MS = 500;
+const LOCKED = 'this key does not open the schedules of the backups';
+
+async function shownOf(flags: ClusterFlags, typed?: string): Promise<BackupShown[]> {
+  const { schedules, isLocked } = backupsShown(await schedulesOf(flags).read());
+  if (isLocked) throw new CliError(LOCKED, 'use the key of the cluster, or set them again');
+  if (typed === undefined) return schedules;
+  const named = schedules.filter(({ plan }) => plan!.place === placeNameOf(typed));
+  if (named.length > 0) return named;
+  throw new CliError(printable(`no backup to ${typed} is scheduled`), 'see: ringfs backup schedules');
+}
+
+function linesOf({ plan, record, hasPassword, endpoint }: BackupShown): string[] {
+  const { madeMs, madeBy, attempt, failures } = record!;
+  const when = (ms: number): string => whenText(new Date(ms));
+  return [
+    `${plan!.place}${endpoint && ` at ${endpoint}`}${hasPassword ? ', with a password' : ''}`,
+    `  ${planText(plan!)}`,
+    madeMs === 0 ? '  no backup has been made yet' : `  the last one began at ${when(madeMs)}, on ${madeBy}`,
+    ...(failures.length > 0 ? [`  the last run has failed ${failuresText(failures)}`] : []),
+    attempt === undefined
+      ? `  the next one begins at ${when(dueMs(record!, plan!, Date.now()))}`
+      : `  ${attempt.server} has been at work since ${when(attempt.beganMs)}`,
+  ].map(printable);
+}
+
+export async function runSchedules(flags: ClusterFlags): Promise<void> {
+  const schedules = await shownOf(flags);
+  report(
+    flags,
+    { schedules },
+    schedules.length === 0 ? ['no backup is scheduled'] : schedules.flatMap(linesOf),
+  );
+}
+
+export async function runUnschedule(typed: string, flags: ClusterFlags): Promise<void> {
+  const place = placeNameOf(typed);
+  const store = schedulesOf(flags);
+  // Schedules that no key opens can only be removed together.
+  if (!(await store.read()).isLocked) await shownOf(flags, typed);
+  if (flags.dryRun !== true) {
+    await store.change(async ({ settings, state }) => {
+      const schedules = settings?.schedules.filter(({ plan }) => plan!.place !== place) ?? [];
+      const records = state.records.filter((record) => record.place !== place);
+      return { settings: schedules.length === 0 ? undefined : { schedules }, state: { records } };
+    });
+  }
+  report(flags, { place, ...dryRunJson(flags) }, [
+    printable(`${didOrWould(flags, 'ended', 'end')} the schedule of ${place}; its backups stay`),
+  ]);
+}
+
+/** Waits for a whole round that begins after the call. */
+export async function runNow(typed: string | undefined, flags: ClusterFlags): Promise<void> {
+  const places = (await shownOf(flags, typed)).map(({ plan }) => plan!.place);
+  if (places.length === 0) throw new CliError('no backup is scheduled', 'see: ringfs backup schedule --help');
+  await schedulesOf(flags).change(async ({ settings, state }) => ({
+    settings,
+    state: places.map((place) => ({ ...recordOf(state, place), isWanted: true })).reduce(withRecord, state),
+  }));
+  const isOver = ({ record }: BackupShown): boolean =>
+    !record!.isWanted && record!.attempt === undefined && record!.tried.length === 0;
+  let schedules = await shownOf(flags, typed);
+  while (!schedules.every(isOver)) {
+    await new SystemTimers().sleep(POLL_INTERVAL_MS);
+    schedules = await shownOf(flags, typed);
+  }
+  report(flags, { schedules }, schedules.flatMap(linesOf));
+  const failed = schedules.find(({ record }) => record!.failures.length > 0)?.record;
+  if (failed === undefined) return;
+  throw new CliError(
+    printable(`the backup to ${failed.place} has failed`),
+    failed.failures[0]!.advice || undefined,
+  );
+}
