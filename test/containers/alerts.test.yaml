@@ -89,14 +89,6 @@ tests:
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsSlowLog",job="ringfs-bad"}', value: 1 }]
   - input_series:
-      - { series: 'ringfs_blocks_under_replicated{job="ringfs-bad"}', values: "1x40" }
-      - { series: 'ringfs_blocks_under_replicated{job="ringfs-good"}', values: "0x40" }
-    promql_expr_test:
-      - { expr: *firing, eval_time: 29m, exp_samples: [] }
-      - expr: *firing
-        eval_time: 35m
-        exp_samples: [{ labels: '{alertname="RingfsCopiesMissing",job="ringfs-bad"}', value: 1 }]
-  - input_series:
       - { series: 'ringfs_blocks_bad{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_blocks_bad{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
@@ -112,13 +104,6 @@ tests:
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsDiskDown",job="ringfs-bad"}', value: 1 }]
   - input_series:
-      - { series: 'ringfs_mirror_late{job="ringfs-bad"}', values: "1x40" }
-      - { series: 'ringfs_mirror_late{job="ringfs-good"}', values: "0x40" }
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 35m
-        exp_samples: [{ labels: '{alertname="RingfsMirrorLate",job="ringfs-bad"}', value: 1 }]
-  - input_series:
       - { series: 'ringfs_tier_margin{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_tier_margin{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
@@ -126,29 +111,12 @@ tests:
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsTierMargin",job="ringfs-bad"}', value: 1 }]
   - input_series:
-      - { series: 'ringfs_tier_problem{job="ringfs-bad"}', values: "1x40" }
-      - { series: 'ringfs_tier_problem{job="ringfs-good"}', values: "0x40" }
-    promql_expr_test:
-      - { expr: *firing, eval_time: 9m, exp_samples: [] }
-      - expr: *firing
-        eval_time: 35m
-        exp_samples: [{ labels: '{alertname="RingfsTierProblem",job="ringfs-bad"}', value: 1 }]
-  - input_series:
       - { series: 'ringfs_blocks_corrupted_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_blocks_corrupted_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
       - expr: *firing
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsDiskCorrupts",job="ringfs-bad"}', value: 1 }]
-  - input_series:
-      - { series: 'ringfs_blocks_available_bytes{job="ringfs-bad"}', values: "9x40" }
-      - { series: 'ringfs_blocks_available_bytes{job="ringfs-good"}', values: "11x40" }
-      - { series: 'ringfs_blocks_capacity_bytes{job="ringfs-bad"}', values: "100x40" }
-      - { series: 'ringfs_blocks_capacity_bytes{job="ringfs-good"}', values: "100x40" }
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 35m
-        exp_samples: [{ labels: '{alertname="RingfsBlockSpace",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-bad"}', values: "-1400000x40" }
       - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-good"}', values: "-1400000x40" }
@@ -213,36 +181,6 @@ tests:
         exp_samples: [{ labels: '{alertname="RingfsOverloaded",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - {
-          series: 'ringfs_health_fault{job="ringfs-bad",server="s2",part="disk",kind="hung"}',
-          values: "1x40",
-        }
-      - {
-          series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="left-ring"}',
-          values: "1x40",
-        }
-      - {
-          series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="handed-over"}',
-          values: "1x40",
-        }
-      - {
-          series: 'ringfs_health_fault{job="ringfs-good",server="s2",part="network",kind="slow"}',
-          values: "1 stale",
-        }
-    promql_expr_test:
-      - { expr: *firing, eval_time: 0m, exp_samples: [] }
-      - expr: *firing
-        eval_time: 35m
-        exp_samples: [{ labels: '{alertname="RingfsServerFault",job="ringfs-bad"}', value: 1 }]
-    alert_rule_test:
-      - alertname: RingfsServerFault
-        eval_time: 35m
-        exp_alerts:
-          - exp_labels: { job: ringfs-bad, server: s2, part: disk, kind: hung, severity: warning }
-            exp_annotations:
-              summary: "The disk of s2 has a fault: hung. Check that machine."
-              description: "ringfs status has the figures. What the cluster has done: handed-over left-ring"
-  - input_series:
-      - {
           series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="kept-lead"}',
           values: "1x40",
         }
@@ -281,3 +219,12 @@ tests:
       - expr: *firing
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsReplicaRepaired",job="ringfs-bad"}', value: 1 }]
+  - input_series:
+      - { series: 'ringfs_risk{job="ringfs-bad",instance="s1",topic="copies"}', values: "1x32 stale" }
+      - { series: 'ringfs_risk{job="ringfs-bad",instance="s2",topic="copies"}', values: "_x33 1x7" }
+      - { series: 'ringfs_risk{job="ringfs-good",topic="copies"}', values: "1 1 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsRisk",job="ringfs-bad"}', value: 1 }]

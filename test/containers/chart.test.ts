@@ -32,6 +32,8 @@ it('the chart renders the same each time, with its monitoring, and never a Secre
 it('the chart refuses slips in its values', () => {
   const slips = {
     'image.repository=': /build the image/,
+    'alerts.mailTo={a@b}': /both alerts.mailTo and alerts.smtp/,
+    'backups.place=/backup': /backups.place/,
     'servers.count=2': /servers.count/,
     'servers.size=20': /servers.size/,
     'server.count=3': /server.* not allowed/,
@@ -59,6 +61,7 @@ interface Pod {
     readonly containers: {
       image: string;
       name: string;
+      args: string[];
       env: { name: string; value: string }[];
       resources: { requests: Record<string, string> };
     }[];
@@ -75,6 +78,21 @@ it('the page leaves loopback only with a certificate, or on request', () => {
   assert.match(page('page.tlsSecret=web'), /listen=0\.0\.0\.0:.*RINGFS_HTTP_CERT.*"secretName":"web"/);
   assert.match(page('page.insecure=true'), /--http-login","--http-listen=0\.0\.0\.0:.*RINGFS_INSECURE/);
   assert.doesNotMatch(page('page.tlsSecret=web,page.insecure=true'), /RINGFS_INSECURE/);
+});
+
+it('a job gives the values of alerts and backups to their commands', () => {
+  const values =
+    'alerts.mailTo={a@b,c@d},alerts.smtp=smtp://mail,backups.place=s3://b/p,backups.keepWeekly=0';
+  const { containers } = podsIn(render(`${values},alerts.secret=one,backups.secret=two`)).find(
+    ({ spec }) => spec.containers[0]!.name === 'alerts',
+  )!.spec;
+  const [alerts, backups] = containers.map(({ args }) => args.join(' '));
+  assert.equal(alerts, '--mail-to=a@b,c@d --smtp=smtp://mail');
+  assert.equal(
+    backups,
+    '--at=02:30 --zone=UTC --keep-daily=14 --keep-weekly=0 --keep-monthly=12 --verify-days=30',
+  );
+  assert.match(JSON.stringify(containers), /"mountPath":"\/alerts".*"secretRef":{"name":"two"}/);
 });
 
 it('each pod takes the usual values', () => {

@@ -75,7 +75,8 @@ mount:
 plugin:
   resources: { requests: { cpu: 10m, memory: 96Mi } }
 
-# The job that makes the keys. It has the controller's nodeSelector and tolerations, like the page.
+# The jobs that make the keys and give the settings. They have the controller's nodeSelector and
+# tolerations, like the page.
 keys:
   resources: { requests: { cpu: 10m, memory: 128Mi } }
 
@@ -112,6 +113,31 @@ page:
   # Further names under which browsers reach it.
   hosts: []
   resources: { requests: { cpu: 10m, memory: 128Mi } }
+
+# As for `ringfs alert set`. They are set if mailTo or secret is. Empty values change nothing.
+alerts:
+  mailTo: []
+  smtp: ""
+  mailFrom: ""
+  name: ""
+  delay: ""
+  # A Secret with any of these entries: password (of the user in smtp), webhook and heartbeat (URLs).
+  secret: ""
+
+# As for `ringfs backup schedule`. A server needs 512Mi more while it makes a backup.
+backups:
+  # s3://BUCKET/PREFIX
+  place: ""
+  endpoint: ""
+  region: ""
+  at: "02:30"
+  zone: UTC
+  keepDaily: 14
+  keepWeekly: 8
+  keepMonthly: 12
+  verifyDays: 30
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. RINGFS_BACKUP_PASSWORD encrypts the place.
+  secret: ""
 
 monitoring:
   # These two need the Prometheus operator.

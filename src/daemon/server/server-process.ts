@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
-import { clusterReport } from '../../admin/health/cluster-report.ts';
+import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { progressText } from '../../admin/health/job-lines.ts';
 import { deferred } from '../../base/async.ts';
 import { msOfInstant } from '../../base/instant.ts';
@@ -51,6 +51,7 @@ import { FirstStart, StartStoppedError } from './first-start.ts';
 import { garbageStep } from './garbage-step.ts';
 import type { MetaRole } from './meta-role.ts';
 import { refuseClone } from './refuse-clone.ts';
+import { RiskMetrics } from './risk-metrics.ts';
 import type { RoleComponents } from './role-components.ts';
 import { ServerDisks } from './server-disks.ts';
 import { keyProblem, noteKeys } from './server-keys.ts';
@@ -87,6 +88,7 @@ export class ServerProcess implements MetricsSource {
   readonly #alerter: Alerter;
   readonly #backups: BackupService;
   readonly #resealer: Resealer;
+  readonly #risks: RiskMetrics;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -124,10 +126,10 @@ export class ServerProcess implements MetricsSource {
       replica: () => (this.#meta?.replica.started === true ? this.#meta.replica : undefined),
       wrap: () => keys?.clusterKey?.settingsWrap,
     };
-    this.#alerter = new Alerter(
-      { ...services, send, report: () => clusterReport([{ id: options.id, address: options.advertise }]) },
-      options.id,
-    );
+    const report = (): Promise<ClusterReport> =>
+      clusterReport([{ id: options.id, address: options.advertise }]);
+    this.#alerter = new Alerter({ ...services, send, report }, options.id);
+    this.#risks = new RiskMetrics(this.#timers, report);
     this.#backups = new BackupService(services, options);
     this.#resealer = new Resealer(services);
     logSwitches(logger);
@@ -444,7 +446,7 @@ export class ServerProcess implements MetricsSource {
   async metrics(): Promise<readonly MetricFamily[]> {
     const [meta, block] = [this.#meta, this.#block];
     const status = await this.status();
-    return serverMetrics({
+    const own = serverMetrics({
       status,
       ...(meta && {
         meta: {
@@ -458,6 +460,7 @@ export class ServerProcess implements MetricsSource {
         skippedCopies: block.server.replication.skippedCopies,
       }),
     });
+    return [...own, ...this.#risks.families(status.raft?.role === 'leader')];
   }
 
   #health(block: NodeInfo | undefined): Health {

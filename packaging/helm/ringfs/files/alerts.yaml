@@ -14,16 +14,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A server is unhealthy. ringfs status has the reason.
-      - alert: RingfsServerFault
-        expr: max by (job, server, part, kind) (ringfs_health_fault) > 0
-        for: 1m
+      - alert: RingfsRisk
+        expr: max by (job, topic) (ringfs_risk) > 0
+        for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The {{ $labels.part }} of {{ $labels.server }} has a fault: {{ $labels.kind }}. Check that machine."
-          description: >-
-            ringfs status has the figures. What the cluster has done:
-            {{- range query (printf "max by (action) (ringfs_health_action{job=%q,server=%q,part=%q,kind=%q})" $labels.job $labels.server $labels.part $labels.kind) | sortByLabel "action" }}
-            {{ .Labels.action }}{{ else }} nothing{{ end }}
+          summary: "The cluster has a risk: {{ $labels.topic }}. ringfs status says what to do."
       - alert: RingfsFaultNotHealed
         expr: max by (job, server, part, kind, action) (ringfs_health_action{action=~"kept-.*"}) > 0
         for: 1m
@@ -74,12 +70,6 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: This disk is slow for the log. A leader hands over if the others are much faster. If all are slow, commits wait.
-      - alert: RingfsCopiesMissing
-        expr: ringfs_blocks_under_replicated > 0
-        for: 30m
-        labels: { severity: warning }
-        annotations:
-          summary: Blocks lack copies, and repair has too few sound nodes or cannot keep up. ringfs status names the node.
       - alert: RingfsBadBlocks
         expr: ringfs_blocks_bad > 0
         for: 10m
@@ -91,32 +81,16 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A disk has failed, or is not mounted. Repair makes its copies on other nodes. Replace or mount it.
-      - alert: RingfsMirrorLate
-        expr: ringfs_mirror_late > 0
-        labels: { severity: warning }
-        annotations:
-          summary: A disaster would lose more than a minute of changes.
       - alert: RingfsTierMargin
         expr: ringfs_tier_margin < 1
         labels: { severity: critical }
         annotations:
           summary: With the next failure of a node, blocks of an erasure code cannot be read.
-      - alert: RingfsTierProblem
-        expr: ringfs_tier_problem > 0
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: A bucket or a rebuild fails. ringfs status has the reason.
       - alert: RingfsDiskCorrupts
         expr: increase(ringfs_blocks_corrupted_total[1d]) > 0
         labels: { severity: warning }
         annotations:
           summary: A disk loses data. The copies were replaced, but look at the disk.
-      - alert: RingfsBlockSpace
-        expr: ringfs_blocks_available_bytes / ringfs_blocks_capacity_bytes < 0.1
-        labels: { severity: warning }
-        annotations:
-          summary: A block node is nearly full. Add one, or delete files.
       - alert: RingfsScrubLate
         expr: time() - ringfs_scrub_last_pass_timestamp_seconds > 15 * 86400 and time() - process_start_time_seconds > 15 * 86400
         labels: { severity: warning }
