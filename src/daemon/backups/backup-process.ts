@@ -1,7 +1,5 @@
-import { setPriority } from 'node:os';
 import { createInterface } from 'node:readline';
 import { offAbort, onAbort } from '../../base/abort.ts';
-import { ifReadable } from '../../io/os/if-readable.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { Child } from '../children/child.ts';
@@ -10,8 +8,6 @@ import { ringfsMain } from '../local-cluster/ringfs-child.ts';
 import type { BackupCommand } from './backup-commands.ts';
 import type { CommandOutcome } from './backup-runner.ts';
 
-/** The server and its clients come first. A check is short, and an administrator waits for it. */
-const NICENESS = 10;
 /** The leader stores a failure for each server. */
 const TEXT_LENGTH_MAX = 400;
 
@@ -33,8 +29,7 @@ export async function runBackupCommand(
     detached: false,
     pipes: true,
   });
-  const { pid, stdout, stderr } = child.process;
-  if (pid !== undefined && !args.includes('--dry-run')) ifReadable(() => setPriority(pid, NICENESS));
+  const { stdout, stderr } = child.process;
   for (const input of [stdout, stderr]) {
     if (input) createInterface({ input }).on('line', (line) => logger.info({ line }, 'scheduled backup'));
   }
