@@ -226,6 +226,8 @@ export const VERIFY_BLOCKS_PER_CALL_MAX = 512;
 export const FINDINGS_TOLD_MAX = 1_000;
 
 // Gateway -----------------------------------------------------------------------------------------
+/** Of the gateway that belongs to a cluster. A server may not use ports below 1024. */
+export const GATEWAY_PORT_DEFAULT = 8443;
 /** Time that running requests get when the gateway stops. */
 export const GATEWAY_STOP_TIMEOUT_MS = 8_000;
 

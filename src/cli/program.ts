@@ -15,6 +15,7 @@ import { addBackup } from './definitions/backup.ts';
 import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './definitions/cluster-options.ts';
 import { addCompletion, addDiagnosis, addInspection, addVersion } from './definitions/diagnosis.ts';
 import { addFiles } from './definitions/files.ts';
+import { addGateway } from './definitions/gateway.ts';
 import { addHistory, addPurge, addRetention, addWatch } from './definitions/history.ts';
 import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './definitions/lenient.ts';
 import { addMeta, addMigrate } from './definitions/meta.ts';
@@ -67,7 +68,19 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'profile',
     'debug',
   ],
-  'Run a cluster:': ['server', 'invite', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'link', 'quota'],
+  'Run a cluster:': [
+    'server',
+    'invite',
+    'cluster',
+    'node',
+    'disk',
+    'tier',
+    'key',
+    'client',
+    'gateway',
+    'link',
+    'quota',
+  ],
   'Against disasters:': ['backup', 'mirror'],
   'Maintain and repair:': ['evict', 'gc', 'fsck', 'meta', 'migrate'],
   'This program:': ['version', 'completion', 'help'],
@@ -122,6 +135,7 @@ export function program(): Command {
   addKey(root);
   addClient(root);
   addLink(root);
+  addGateway(root);
   addInvite(root);
   addMcp(root);
   addVolume(root);

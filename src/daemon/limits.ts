@@ -1,4 +1,4 @@
-import { KIB, MIB } from '../base/limits.ts';
+import { GATEWAY_STOP_TIMEOUT_MS, KIB, MIB } from '../base/limits.ts';
 
 // Scrubbing ---------------------------------------------------------------------------------------
 /** At this rate, 1 TiB takes half a year. A lower one would not be useful. */
@@ -29,6 +29,8 @@ export const ACCOUNT_AGE_MS = 5_000;
 export const GROUPS_INTERVAL_MS = 10_000;
 /** People that one round asks the user database for. They are arguments of one getent(1). */
 export const GROUPS_PEOPLE_PER_ROUND_MAX = 1_000;
+/** The gateway of a server gets this time to end its requests, and to close its session. */
+export const GATEWAY_CHILD_STOP_MS = GATEWAY_STOP_TIMEOUT_MS + 4_000;
 /** Interval of looks at the certificate files. */
 export const HTTP_CERTIFICATE_CHECK_MS = 5_000;
 

@@ -98,6 +98,16 @@ describe('the package', () => {
     await run(
       `echo stored >${MAIN}/file; systemd-analyze verify --man=no ringfs-mount@main.service ringfs-server.service ringfs-gateway.service`,
     );
+    const options = '{ headers: { authorization: "Bearer " + process.env.TOKEN } }';
+    const page = await run(`ringfs gateway show --certificate >ringfs.crt
+      export NODE_EXTRA_CA_CERTS=ringfs.crt TOKEN=$(ringfs client add admin --root --token)
+      node -e 'fetch("https://host1:8443/v1/files/file", ${options}).then((r) => r.text()).then(console.log)'`);
+    assert.equal(page, 'stored');
+  });
+
+  it('has a service for a gateway of its own', async () => {
+    await run(`sed -E 's/,host[23]:7400//g' /usr/share/doc/ringfs/examples/gateway.yaml.example >/etc/ringfs/gateway.yaml
+      systemctl enable --now ringfs-gateway`);
     const get = 'fetch("http://127.0.0.1:8080/v1/files/file").then((r) => r.text()).then(console.log)';
     await machine.until(`node -e '${get}' | grep stored`);
   });

@@ -49,6 +49,7 @@ interface Activity {
 export class ClusterHistory {
   readonly #timers: Timers;
   readonly #version: string;
+  readonly #idleMsPerServer: number;
   readonly #points: Point[] = [];
   readonly #events: Activity['events'][number][] = [];
   /** The report of the newest point. */
@@ -59,8 +60,12 @@ export class ClusterHistory {
   readonly #lastIndexes = new Map<string, number>();
   readonly #positions = new Map<string, readonly string[]>();
 
-  /** `version` is that of this program. */
-  constructor(timers: Timers, version: string) {
+  /**
+   * `version` is that of this program. While no client reads the history, two reports are
+   * `idleMsPerServer` apart for each server.
+   */
+  constructor(timers: Timers, version: string, idleMsPerServer = 0) {
+    this.#idleMsPerServer = idleMsPerServer;
     this.#timers = timers;
     this.#version = version;
   }
@@ -69,14 +74,15 @@ export class ClusterHistory {
   async record(ask: () => Promise<ClusterReport>, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const nowMs = this.#timers.nowMs();
-      if (this.#isPointDue(nowMs) || nowMs - this.#readMs < INTERVAL_MS) this.note(await ask());
+      const idleMs = (this.#newest?.report.servers.length ?? 0) * this.#idleMsPerServer;
+      if (this.#isPointDue(nowMs, idleMs) || nowMs - this.#readMs < INTERVAL_MS) this.note(await ask());
       const pauseMs = (this.#newest?.report.servers.length ?? 0) * PAUSE_MS_PER_SERVER;
       await this.#timers.sleep(Math.max(WATCHED_INTERVAL_MS, pauseMs), signal).catch(() => undefined);
     }
   }
 
-  #isPointDue(nowMs: number): boolean {
-    return this.#last === undefined || nowMs - this.#last.atMs >= INTERVAL_MS;
+  #isPointDue(nowMs: number, pauseMs = 0): boolean {
+    return this.#last === undefined || nowMs - this.#last.atMs >= Math.max(INTERVAL_MS, pauseMs);
   }
 
   /** An event gets a point at once, because clients ask for the events after their newest point. */

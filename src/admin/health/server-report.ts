@@ -42,6 +42,8 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly cluster?: Omit<ClusterStamp, 'index'> | undefined;
   /** Since the start of the process. */
   readonly requests?: readonly RequestCount[];
+  /** The gateway of the cluster on this server. Absent if the server never runs one. */
+  readonly gateway?: ServerStatus['gateway'];
   readonly raft: RaftStatus | null;
   readonly ring: RingReport | null;
   /** Only of the leader, and absent if none is under way. `ring` has those of a block node. */
@@ -148,6 +150,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     votersGoal: status.votersGoal,
     metadataRepair: status.metadataRepair,
     ownHealth: status.ownHealth,
+    gateway: status.gateway,
     findings: status.findings,
   };
 }

@@ -5,6 +5,7 @@ import { formatDuration } from '../../text/values.ts';
 import { scheduledBackupRisks } from './backup-report.ts';
 import { ageText } from './faults.ts';
 import { about, type Finding, warning } from './finding.ts';
+import { gatewayRisks } from './gateway-risks.ts';
 import type { RingReport, ServerReport } from './server-report.ts';
 
 const USED_PERCENT_MAX = 80;
@@ -17,6 +18,7 @@ export function upkeepRisks(servers: readonly ServerReport[], leader: ServerRepo
     ...scheduledBackupRisks(leader),
     ...backupRisk(leader),
     ...alertRisks(leader),
+    ...gatewayRisks(servers, leader),
   ];
   return risks.map((risk) => ({ ...risk, isUpkeep: true }));
 }

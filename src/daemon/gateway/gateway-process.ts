@@ -48,7 +48,7 @@ import { ClientTokens } from './client-tokens.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { ClusterOverview } from './cluster-overview.ts';
 import { gatewayAssets } from './gateway-assets.ts';
-import { type CertificateFiles, HttpCertificate } from './http-certificate.ts';
+import { type CertificateFiles, type CertificateSource, HttpCertificate } from './http-certificate.ts';
 import { RedisListener, type RedisListenerOptions } from './redis-listener.ts';
 import { S3ClientKeys } from './s3-client-keys.ts';
 import { S3KeysFile } from './s3-keys-file.ts';
@@ -80,7 +80,7 @@ export interface GatewayProcessOptions {
   /** Address of HTTP. Undefined: none. */
   readonly listen: string | undefined;
   /** Of HTTPS. Undefined: HTTP without encryption. */
-  readonly certificate?: CertificateFiles | undefined;
+  readonly certificate?: CertificateFiles | CertificateSource | undefined;
   /** Whether these protocols have TLS too, with `certificate`. */
   readonly tls: { readonly s3: boolean; readonly redis: boolean };
   /** The protocols that serve only root, the user of this process, and `localUids`. */
@@ -95,6 +95,8 @@ export interface GatewayProcessOptions {
   readonly gid: number;
   readonly hosts: readonly string[];
   readonly timeoutMs: number;
+  /** Slows down the record of the cluster's load while no page shows it. */
+  readonly reportMsPerServer?: number;
   /**
    * True without other roles in this process. Such a gateway ends if it finds no cluster. Beside a
    * server it keeps looking, because the server must not end.
@@ -114,7 +116,7 @@ export class GatewayProcess implements MetricsSource {
   readonly #groupKeeper: GroupKeeper | undefined;
   readonly #history: ClusterHistory;
   readonly #http: HttpServer;
-  readonly #certificate: HttpCertificate | undefined;
+  readonly #certificate: CertificateSource | undefined;
   readonly #redis: RedisListener | undefined;
   #s3: HttpServer | undefined;
   #objects: S3Service | undefined;
@@ -144,7 +146,7 @@ export class GatewayProcess implements MetricsSource {
         options.id,
       );
     this.#tokens = tokens;
-    this.#history = new ClusterHistory(this.#timers, options.version);
+    this.#history = new ClusterHistory(this.#timers, options.version, options.reportMsPerServer);
     this.#gateway = new Gateway(
       {
         logger,
@@ -180,7 +182,8 @@ export class GatewayProcess implements MetricsSource {
         assets: gatewayAssets(),
       },
     );
-    this.#certificate = options.certificate && new HttpCertificate(options.certificate);
+    const given = options.certificate;
+    this.#certificate = given !== undefined && 'cert' in given ? new HttpCertificate(given) : given;
     const certificate = this.#certificate?.current;
     this.#http = new HttpServer(
       { logger, timers: this.#timers, gate: this.#gateOf('http') },

@@ -46,6 +46,8 @@ export function checkClearText(
   );
 }
 
+export type CertificateSource = Pick<HttpCertificate, 'current' | 'watch' | 'close'>;
+
 /** The certificate of all protocols with TLS, from files that another program may replace. */
 export class HttpCertificate {
   readonly #files: CertificateFiles;
@@ -103,7 +105,7 @@ export class HttpCertificate {
 }
 
 /** Throws if a file cannot be read, or if the key does not belong to the certificate. */
-function readCertificate({ cert, key }: CertificateFiles): Certificate {
+export function readCertificate({ cert, key }: CertificateFiles): Certificate {
   const certificate = { cert: readPem(cert, 'CERTIFICATE'), key: readPem(key, 'PRIVATE KEY') };
   if (/BEGIN ENCRYPTED|^Proc-Type: 4,ENCRYPTED/m.test(certificate.key)) {
     throw new Error(`${key} has a passphrase; remove it with: openssl pkey -in ${key} -out NEW_FILE`);

@@ -13,6 +13,7 @@ import type { OwnDisk } from '../../ports/own-disk.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered } from '../../text/output.ts';
 import { formatPeers, type Peer } from '../../text/values.ts';
+import { GATEWAY_VARIABLE } from '../cluster-gateway/gateway-task.ts';
 import { tryDisk } from '../disks/disk-marker.ts';
 import { diskTask, diskValues, followDisk } from '../disks/disk-node.ts';
 import { DiskNodes } from '../disks/disk-nodes.ts';
@@ -138,6 +139,10 @@ export async function runServer(
   version: string,
   stopSignal: Promise<string>,
 ): Promise<void> {
+  if (process.env[GATEWAY_VARIABLE] !== undefined) {
+    const { runGatewayChild } = await import('../cluster-gateway/run-gateway-child.ts');
+    return await runGatewayChild(given, version, stopSignal, auditLoggerOf);
+  }
   const task = diskTask();
   // The nodes of the disks are processes in the same cgroup.
   const processes = 1 + (given.disk?.length ?? 0);
@@ -151,8 +156,13 @@ export async function runServer(
   const failed = deferred<never>();
   const onBlockDisk = (disk: OwnDisk): void =>
     followDisk(disk, (reason) => failed.reject(new CliError(reason)));
+  // A server that has only disks has no status of its own, so its first node runs the gateway.
+  const leavesGateway = task.at > 0 || ownValues(given).roles.some((role) => role !== 'gateway');
   await Promise.race([
-    runRoles(values, processes, version, Promise.race([stopSignal, orphaned]), onBlockDisk),
+    runRoles(values, processes, version, Promise.race([stopSignal, orphaned]), {
+      onBlockDisk,
+      leavesGateway,
+    }),
     failed.promise,
   ]);
 }
@@ -175,7 +185,7 @@ async function runRoles(
   processes: number,
   version: string,
   stopSignal: Promise<string>,
-  onBlockDisk?: ServerOptions['onBlockDisk'],
+  ofDisk?: Pick<ServerOptions, 'onBlockDisk' | 'leavesGateway'>,
 ): Promise<void> {
   const values = ownValues(written);
   let disks: DiskNodes | undefined;
@@ -192,7 +202,7 @@ async function runRoles(
         contentKey: keys?.contentKey?.id,
         acceptsPlain,
         diskProblem: () => disks?.problem,
-        onBlockDisk,
+        ...ofDisk,
         ...(failpoint && { failpoint }),
       }
     : undefined;

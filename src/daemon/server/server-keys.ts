@@ -47,7 +47,7 @@ export function warnOfContentKey(keys: Pick<TransportKeys, 'contentKey' | 'onCha
     if (has && !had) {
       logger.warn(
         {},
-        'the key file has the content key, so this server can read all files; it needs that key only for the first start of the cluster: see ringfs key for-servers',
+        'the key file has the content key, so this server can read all files; it needs that key only for the first start of the cluster, and to serve the gateway: see ringfs key for-servers',
       );
     }
     had = has;

@@ -50,6 +50,8 @@ export interface ServerOptions {
   readonly diskProblem?: (() => string | undefined) | undefined;
   /** Gets the disk of the blocks, once it is watched. */
   readonly onBlockDisk?: ((disk: OwnDisk) => void) | undefined;
+  /** Another process of this server runs the gateway of the cluster. */
+  readonly leavesGateway?: boolean;
   readonly version: string;
   /** Undefined: everybody who reaches the port may do everything. */
   readonly keys?: KeyRing | undefined;

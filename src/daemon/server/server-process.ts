@@ -40,6 +40,7 @@ import { Alerter } from '../alerts/alerter.ts';
 import { send } from '../alerts/channels.ts';
 import { manageAlerts } from '../alerts/manage-alerts.ts';
 import { BackupService } from '../backups/backup-service.ts';
+import { GatewayKeeper } from '../cluster-gateway/gateway-keeper.ts';
 import { GroupKeeper } from '../group-keeper.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { manageSettings } from '../settings/replica-settings.ts';
@@ -89,6 +90,7 @@ export class ServerProcess implements MetricsSource {
   readonly #backups: BackupService;
   readonly #resealer: Resealer;
   readonly #risks: RiskMetrics;
+  readonly #gateway: GatewayKeeper;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -132,6 +134,7 @@ export class ServerProcess implements MetricsSource {
     this.#risks = new RiskMetrics(this.#timers, report);
     this.#backups = new BackupService(services, options);
     this.#resealer = new Resealer(services);
+    this.#gateway = new GatewayKeeper(services, options, () => this.#metaMembers());
     logSwitches(logger);
     limitHeapGrowth('server');
     this.#startedMs = this.#timers.nowMs();
@@ -166,6 +169,7 @@ export class ServerProcess implements MetricsSource {
     await this.#supervised?.supervisor.start();
     this.#block?.start();
     this.#monitor.start();
+    this.#gateway.runAfter(0);
     if (this.#supervised !== undefined) {
       void this.#groupKeeper().run(this.#stopping.signal);
       this.#alerter.start();
@@ -314,7 +318,7 @@ export class ServerProcess implements MetricsSource {
       sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
       backupJob: (request) => this.#backups.answer(request),
       alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
-      settings: (request) => manageSettings(this.#meta?.replica, request),
+      settings: (request) => manageSettings(this.#meta?.replica, request).finally(() => this.#gateway.look()),
       bootstrap: async (request) => firstStart.answer(request),
     };
   }
@@ -364,6 +368,7 @@ export class ServerProcess implements MetricsSource {
       levelMax: LEVEL_MAX,
       metadataRepair: this.#supervised?.supervisor.report.status(),
       ownHealth: this.#ownHealth.report(),
+      gateway: this.#gateway.status(),
       findings: this.#monitor.findings(),
       ...(await this.#ofReplica()),
       ...(await this.#ofLeader()),
@@ -494,6 +499,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.stopWaiting();
+    await this.#gateway.close();
     this.#monitor.stop();
     this.#block?.quiesce();
     this.#meta?.quiesce();

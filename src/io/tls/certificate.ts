@@ -1,4 +1,5 @@
 import { createHash, createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import {
   Boolean as Asn1Boolean,
   Set as Asn1Set,
@@ -16,16 +17,23 @@ import {
   Utf8String,
 } from 'asn1js';
 
-/** X.509 certificates with Ed25519 keys (RFC 5280, RFC 8410). */
+/** X.509 certificates (RFC 5280) with Ed25519 keys (RFC 8410), or for HTTPS with P-256. */
 
 const OID = {
   ed25519: '1.3.101.112',
+  ecdsaWithSha256: '1.2.840.10045.4.3.2',
   commonName: '2.5.4.3',
   basicConstraints: '2.5.29.19',
   keyUsage: '2.5.29.15',
   subjectAltName: '2.5.29.17',
+  subjectKeyId: '2.5.29.14',
+  authorityKeyId: '2.5.29.35',
+  extendedKeyUsage: '2.5.29.37',
+  serverAuth: '1.3.6.1.5.5.7.3.1',
 } as const;
 const CONTEXT = 3;
+/** Tags of a GeneralName. */
+const NAME_TAG = { dns: 2, uri: 6, ip: 7 } as const;
 const SERIAL_BYTES = 16;
 /** From this year on, times have four digits for the year (RFC 5280, 4.1.2.5). */
 const GENERALIZED_TIME_YEAR = 2050;
@@ -42,8 +50,10 @@ interface CertificateContent {
   readonly publicKey: KeyObject;
   readonly notBefore: Date;
   readonly notAfter: Date;
-  /** Names the owner. Undefined: the certificate is for an authority. */
+  /** Names the owner. Without it and `hosts`, the certificate is for an authority. */
   readonly uri?: string;
+  /** Names and IP addresses of a web server. */
+  readonly hosts?: readonly string[];
   /** Default: random. */
   readonly serial?: Uint8Array;
 }
@@ -53,8 +63,9 @@ const encoded = (block: BaseBlock): ArrayBuffer => block.toBER();
 
 /** A certificate that `issuer` signs, as PEM. */
 export function issueCertificate(issuer: Authority, content: CertificateContent): string {
-  const draft = draftCertificate(issuer.name, content);
-  return draft.withSignature(sign(null, draft.toSign, issuer.key));
+  const isForWeb = issuer.key.asymmetricKeyType === 'ec';
+  const draft = draftCertificate(issuer.name, content, isForWeb ? createPublicKey(issuer.key) : undefined);
+  return draft.withSignature(sign(isForWeb ? 'sha256' : null, draft.toSign, issuer.key));
 }
 
 export interface CertificateDraft {
@@ -63,9 +74,18 @@ export interface CertificateDraft {
   withSignature(signature: Uint8Array): string;
 }
 
-/** With a `serial`, the same arguments give the same bytes. */
-export function draftCertificate(issuerName: string, content: CertificateContent): CertificateDraft {
-  const algorithm = new Sequence({ value: [new ObjectIdentifier({ value: OID.ed25519 })] });
+/**
+ * With a `serial`, the same arguments give the same bytes. `webIssuer` is the public key of an
+ * authority for HTTPS.
+ */
+export function draftCertificate(
+  issuerName: string,
+  content: CertificateContent,
+  webIssuer?: KeyObject,
+): CertificateDraft {
+  const oid = webIssuer === undefined ? OID.ed25519 : OID.ecdsaWithSha256;
+  const algorithm = new Sequence({ value: [new ObjectIdentifier({ value: oid })] });
+  const extensions = [...extensionsOf(content), ...(webIssuer ? webExtensions(content, webIssuer) : [])];
   const { subject, publicKey, notBefore, notAfter } = content;
   const spki = publicKey.export({ format: 'der', type: 'spki' });
   const toSign = new Sequence({
@@ -79,7 +99,7 @@ export function draftCertificate(issuerName: string, content: CertificateContent
       fromBER(bytesOf(spki)).result,
       new Constructed({
         idBlock: { tagClass: CONTEXT, tagNumber: 3 },
-        value: [new Sequence({ value: extensionsOf(content.uri) })],
+        value: [new Sequence({ value: extensions })],
       }),
     ],
   });
@@ -111,8 +131,8 @@ const timeOf = (date: Date): BaseBlock =>
     ? new UTCTime({ valueDate: date })
     : new GeneralizedTime({ valueDate: date });
 
-function extensionsOf(uri: string | undefined): Sequence[] {
-  const isAuthority = uri === undefined;
+function extensionsOf({ uri, hosts }: CertificateContent): Sequence[] {
+  const isAuthority = (uri ?? hosts) === undefined;
   const [unused, bits] = isAuthority ? USAGE.issues : USAGE.signs;
   const extensions = [
     extension(
@@ -122,19 +142,44 @@ function extensionsOf(uri: string | undefined): Sequence[] {
     extension(OID.keyUsage, new BitString({ valueHex: bytesOf(new Uint8Array([bits])), unusedBits: unused })),
   ];
   if (isAuthority) return extensions;
-  const name = new Primitive({
-    idBlock: { tagClass: CONTEXT, tagNumber: 6 },
-    valueHex: bytesOf(new TextEncoder().encode(uri)),
-  });
-  return [...extensions, extension(OID.subjectAltName, new Sequence({ value: [name] }))];
+  const value = hosts?.map(generalNameOf) ?? [tagged(NAME_TAG.uri, Buffer.from(uri!))];
+  return [...extensions, extension(OID.subjectAltName, new Sequence({ value }), hosts === undefined)];
 }
 
-/** All extensions are critical: a reader that does not know one refuses the certificate. */
-const extension = (oid: string, value: BaseBlock): Sequence =>
+const tagged = (tagNumber: number, bytes: Uint8Array): Primitive =>
+  new Primitive({ idBlock: { tagClass: CONTEXT, tagNumber }, valueHex: bytesOf(bytes) });
+
+function generalNameOf(host: string): Primitive {
+  if (isIP(host) === 0) return tagged(NAME_TAG.dns, Buffer.from(host.replace(/\.$/, '')));
+  if (isIP(host) === 4) return tagged(NAME_TAG.ip, Uint8Array.from(host.split('.'), Number));
+  // A URL writes each address as groups of hexadecimal digits, with at most one gap.
+  const halves = new URL(`https://[${host}]`).hostname.slice(1, -1).split('::');
+  const [head = '', tail = ''] = halves.map((half) =>
+    half
+      .split(':')
+      .map((group) => group.padStart(4, '0'))
+      .join(''),
+  );
+  return tagged(NAME_TAG.ip, Buffer.from(head + tail.padStart(32 - head.length, '0'), 'hex'));
+}
+
+/** Apple's systems demand the usage, and Python demands the ids of the keys. */
+function webExtensions({ publicKey }: CertificateContent, issuer: KeyObject): Sequence[] {
+  const idOf = (key: KeyObject): Uint8Array => Buffer.from(fingerprintOf(key), 'hex');
+  const usage = new ObjectIdentifier({ value: OID.serverAuth });
+  return [
+    extension(OID.extendedKeyUsage, new Sequence({ value: [usage] }), false),
+    extension(OID.subjectKeyId, new OctetString({ valueHex: bytesOf(idOf(publicKey)) }), false),
+    extension(OID.authorityKeyId, new Sequence({ value: [tagged(0, idOf(issuer))] }), false),
+  ];
+}
+
+/** A reader that does not know a critical extension refuses the certificate. */
+const extension = (oid: string, value: BaseBlock, isCritical = true): Sequence =>
   new Sequence({
     value: [
       new ObjectIdentifier({ value: oid }),
-      new Asn1Boolean({ value: true }),
+      ...(isCritical ? [new Asn1Boolean({ value: true })] : []),
       new OctetString({ valueHex: encoded(value) }),
     ],
   });

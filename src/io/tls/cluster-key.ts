@@ -37,7 +37,7 @@ export const BACKDATED_MS = DAY_MS;
 /** Fixed, so that all servers make the same certificate. */
 export const AUTHORITY_FROM = new Date('2020-01-01T00:00:00Z');
 /** Means "no end" (RFC 5280, 4.1.2.5). */
-const NEVER = new Date('9999-12-31T23:59:59Z');
+export const NEVER = new Date('9999-12-31T23:59:59Z');
 export const AUTHORITY_SERIAL = new Uint8Array([1]);
 
 export const formatClusterKey = (secret: Uint8Array): string =>

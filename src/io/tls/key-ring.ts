@@ -15,7 +15,7 @@ const DAY_MS = 86_400_000;
 const OWN_CERTIFICATE_MS = 90 * DAY_MS;
 export const RENEWAL_AGE_MS = 30 * DAY_MS;
 /** If the clock is set back by more, the certificate is issued anew: it may not be valid yet. */
-const SET_BACK_MS_MAX = 3_600_000;
+export const SET_BACK_MS_MAX = 3_600_000;
 /** Interval of looks at the key file, and at the age of the certificate. */
 const KEY_CHECK_MS = 5_000;
 /** Permission bits of users other than the owner and the group. */

@@ -4,6 +4,9 @@ import { GatewayError } from './errors.ts';
 const READING: ReadonlySet<HttpMethod> = new Set(['GET', 'HEAD']);
 const IP_V4 = /^\d{1,3}(\.\d{1,3}){3}$/;
 
+/** Among the known names, it stands for all. */
+export const ANY_HOST = '*';
+
 /** The host name of an authority, without its port. */
 export function hostOf(authority: string): string {
   return authority.replace(/:\d*$/, '').toLowerCase();
@@ -23,7 +26,7 @@ export function checkOrigin(
   const authority = headers['host'] ?? '';
   const host = hostOf(authority);
   const known = host === 'localhost' || IP_V4.test(host) || host.startsWith('[') || hosts.includes(host);
-  if (!known) {
+  if (!known && !hosts.includes(ANY_HOST)) {
     throw new GatewayError('FORBIDDEN', `the host '${host}' is not allowed; add it to --http-hosts`);
   }
   if (READING.has(method)) return;

@@ -7,6 +7,7 @@ const GROUPS: readonly string[] = [
   'client',
   'cluster',
   'disk',
+  'gateway',
   'invite',
   'key',
   'link',

@@ -9,6 +9,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AlertSettings, AlertsShown } from "./alerts.ts";
 import { BackupsShown } from "./backup_schedules.ts";
 import { JobStatus, NodeInfo } from "./block.ts";
+import { GatewayStatus } from "./gateway.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
@@ -382,6 +383,10 @@ export interface ServerStatus {
   findings?: HealthFindings | undefined;
   memory?:
     | MemoryStatus
+    | undefined;
+  /** absent without a key, and on most nodes of disks */
+  gateway?:
+    | GatewayStatus
     | undefined;
   /** role meta; absent if an operator chooses the voters */
   votersGoal?:
@@ -2735,6 +2740,7 @@ function createBaseServerStatus(): ServerStatus {
     ownHealth: undefined,
     findings: undefined,
     memory: undefined,
+    gateway: undefined,
     votersGoal: undefined,
     jobs: [],
     backups: undefined,
@@ -2846,6 +2852,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.memory !== undefined) {
       MemoryStatus.encode(message.memory, writer.uint32(1386).fork()).join();
+    }
+    if (message.gateway !== undefined) {
+      GatewayStatus.encode(message.gateway, writer.uint32(1682).fork()).join();
     }
     if (message.votersGoal !== undefined) {
       writer.uint32(1392).uint32(message.votersGoal);
@@ -3148,6 +3157,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.memory = MemoryStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 210: {
+            if (tag !== 1682) {
+              break;
+            }
+
+            message.gateway = GatewayStatus.decode(reader, reader.uint32());
             continue;
           }
           case 174: {
