@@ -33,7 +33,8 @@ it('a server keeps the gateway of its cluster running, with a login and a renewe
     assert.equal(status, 0, stdout + stderr);
     return stdout;
   };
-  const risks = async () => (await attempt('status', '--json')).stdout;
+  const hasRisk = (topic: string) =>
+    until(topic, async () => (await attempt('status', '--json')).stdout.includes(`"${topic}"`), WAIT_MS);
   const pids = () =>
     [...server.stderr.matchAll(/"pid":(\d+).*the gateway is serving/g)].map(([, pid]) => Number(pid));
   const token = (await run('client', 'add', 'alice', '--root', '--token')).trim();
@@ -54,10 +55,10 @@ it('a server keeps the gateway of its cluster running, with a login and a renewe
   const refused = await attempt(...enable);
   assert.equal(refused.status, 1);
   assert.match(refused.stdout, /s1 cannot serve: .*another process uses the port/);
-  await until('that is a risk', async () => (await risks()).includes('"s1 gateway"'), WAIT_MS);
+  await hasRisk('s1 gateway');
 
   squatter.close();
-  await until('it serves', async () => (await run('gateway', 'show')).startsWith('s1 serves'), WAIT_MS);
+  await until('it listens', () => pids().length > 0, WAIT_MS);
   const authority = await run('gateway', 'show', '--certificate');
   await until('the token works', async () => (await listing(authority)) === 207, WAIT_MS);
   assert.equal(await listing(authority, 'wrong'), 401);
@@ -69,7 +70,8 @@ it('a server keeps the gateway of its cluster running, with a login and a renewe
   const shown = await run('gateway', 'enable', '--cert', file('both.pem'), '--json', ...PATIENT);
   await until('the new certificate is in use', async () => (await listing(other.cert)) === 207, WAIT_MS);
   assert.deepEqual(pids(), before);
-  await until('its end is a risk', async () => (await risks()).includes('gateway certificate ends'), WAIT_MS);
+  assert.equal(JSON.parse(shown).servers[0].state, 'serving');
+  await hasRisk('gateway certificate ends');
   await run('meta', 'dump', '--out', file('dump'));
   const outputs = [shown, server.stderr, readFileSync(file('dump'), 'latin1')];
   assert.ok(!outputs.join().includes(key.split('\n')[2]!));

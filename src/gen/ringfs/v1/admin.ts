@@ -2854,7 +2854,7 @@ export const ServerStatus: MessageFns<ServerStatus> = {
       MemoryStatus.encode(message.memory, writer.uint32(1386).fork()).join();
     }
     if (message.gateway !== undefined) {
-      GatewayStatus.encode(message.gateway, writer.uint32(1682).fork()).join();
+      GatewayStatus.encode(message.gateway, writer.uint32(1898).fork()).join();
     }
     if (message.votersGoal !== undefined) {
       writer.uint32(1392).uint32(message.votersGoal);
@@ -3159,8 +3159,8 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             message.memory = MemoryStatus.decode(reader, reader.uint32());
             continue;
           }
-          case 210: {
-            if (tag !== 1682) {
+          case 237: {
+            if (tag !== 1898) {
               break;
             }
 
