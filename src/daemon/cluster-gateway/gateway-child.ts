@@ -116,8 +116,9 @@ export class GatewayChild {
   }
 
   #fail(problem: string, advice?: string): void {
-    if (problem !== this.#status.problem)
+    if (problem !== this.#status.problem) {
       this.#logger.warn({ problem }, 'this server does not serve the gateway');
+    }
     this.#status = { state: 'failed', version: this.#task.version, problem, advice };
   }
 }

@@ -28,7 +28,7 @@ const MEMORY_BYTES_MIN = 256 * MIB;
 /** Each gateway records the load of all servers. So each server is asked once in this time. */
 const REPORT_MS_PER_SERVER = 1_000;
 
-/** Runs the gateway of the server whose settings are `values`, and ends with it. Throws CliError. */
+/** Runs the gateway of the server that has these `values`, and ends with it. Throws CliError. */
 export async function runGatewayChild(
   values: ServerValues,
   version: string,

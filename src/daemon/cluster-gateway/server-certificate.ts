@@ -25,8 +25,8 @@ export class ServerCertificate {
   of({ certificate: cert, privateKey: key, isAuthority, names }: GatewaySettings, nowMs: number): Held {
     const source = [cert, ...names].join();
     const ageMs = nowMs - (this.#held?.madeMs ?? 0);
-    if (this.#held?.source === source && ageMs >= -SET_BACK_MS_MAX && ageMs < RENEWAL_AGE_MS)
-      return this.#held;
+    const isDue = ageMs < -SET_BACK_MS_MAX || ageMs >= RENEWAL_AGE_MS;
+    if (this.#held?.source === source && !isDue) return this.#held;
     const hosts = [...new Set([...names, ...this.#ownHosts])];
     this.#held = {
       source,
