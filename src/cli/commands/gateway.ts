@@ -5,14 +5,13 @@ import { GATEWAY } from '../../admin/gateway/gateway-setting.ts';
 import { enabledSettings, type GatewayChange, lockedError } from '../../admin/gateway/next-settings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { CONTENT_KEY_ADVICE, holderOf } from '../../admin/health/gateway-risks.ts';
+import { processWrap } from '../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../admin/settings/setting-store.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import { readCertificate } from '../../daemon/gateway/http-certificate.ts';
 import type { GatewaySettings, GatewayState } from '../../gen/ringfs/v1/gateway.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
-import { KeyRing } from '../../io/tls/key-ring.ts';
-import { processKeys } from '../../io/tls/process-keys.ts';
 import { expiresMsOf } from '../../io/tls/web-certificate.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printLines, report } from '../../text/output.ts';
@@ -21,9 +20,7 @@ import type { GatewayEnableFlags, GatewayShowFlags } from '../definitions/gatewa
 const OFF = 'the gateway is off';
 
 function storeOf(flags: ClusterFlags): SettingStore<GatewaySettings, GatewayState> {
-  const keys = processKeys();
-  const wrap = keys instanceof KeyRing ? keys.clusterKey?.settingsWrap : undefined;
-  return new SettingStore(GATEWAY, rowsAtLeader(clientOf(flags)), wrap);
+  return new SettingStore(GATEWAY, rowsAtLeader(clientOf(flags)), processWrap());
 }
 
 const serversNow = async (flags: ClusterFlags): Promise<readonly ServerReport[]> =>
@@ -137,7 +134,7 @@ export async function runGatewayEnable(flags: GatewayEnableFlags): Promise<void>
   const nowMs = msOfInstant(new SystemTimers().wallTime());
   const store = storeOf(flags);
   const planned = enabledSettings(await store.read(), change, nowMs);
-  if (processKeys() === undefined) {
+  if (processWrap() === undefined) {
     throw new CliError(
       'the gateway needs a cluster with a key, which proves logins',
       'see: ringfs key --help',

@@ -18,8 +18,8 @@ const RESTART_PAUSE = { minMs: 1_000, maxMs: 30_000 };
 const SILENT_MS_MAX = 120_000;
 /** A gateway may be without its cluster for this long, as during an election. */
 const WAITING_MS_MAX = 60_000;
-/** Added to the nice value, so that the server gets a busy core first. */
-const NICENESS = 5;
+/** Added to the nice value, for half the server's share of a busy core. More would starve it. */
+const NICENESS = 3;
 
 export type ChildStatus = Pick<GatewayStatus, 'state' | 'version' | 'problem' | 'advice'>;
 

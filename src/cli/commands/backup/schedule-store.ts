@@ -1,10 +1,9 @@
 import path from 'node:path';
 import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
 import { BACKUPS } from '../../../admin/settings/backup-schedules.ts';
+import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../../admin/settings/setting-store.ts';
 import type { BackupPlan, BackupRecords, BackupSchedules } from '../../../gen/ringfs/v1/backup_schedules.ts';
-import { KeyRing } from '../../../io/tls/key-ring.ts';
-import { processKeys } from '../../../io/tls/process-keys.ts';
 import { isBucketUrl } from '../../../text/bucket-url.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
@@ -13,8 +12,7 @@ import { timeOfDayText } from '../../../text/time-of-day.ts';
 
 /** Its time limit begins with this call. Throws CliError. */
 export function schedulesOf(flags: ClusterFlags): SettingStore<BackupSchedules, BackupRecords> {
-  const keys = processKeys();
-  const wrap = keys instanceof KeyRing ? keys.clusterKey?.settingsWrap : undefined;
+  const wrap = processWrap();
   if (wrap !== undefined) return new SettingStore(BACKUPS, rowsAtLeader(clientOf(flags)), wrap);
   throw new CliError(
     'scheduled backups need the key of the cluster, which protects their passwords',
