@@ -3,7 +3,6 @@
 import { hostname } from 'node:os';
 import type { ServedCache, ServedFileSystem } from '../../../mount/serving-process.ts';
 import { splitSource } from '../../../mount/source.ts';
-import { ROOT_INO } from '../../base/ids.ts';
 import { switchedOff } from '../../client/meta/mechanisms.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
@@ -28,7 +27,7 @@ export interface MountOptions extends ParsedOptions {
 
 /** `steps` lead to its root. Undefined with `nosharecache`. */
 export function servedFileSystem(
-  { clusterId, rights, meta, steps: own }: TreeClient,
+  { clusterId, rights, steps: own }: TreeClient,
   options: MountOptions,
   steps = own,
 ): ServedFileSystem | undefined {
@@ -36,7 +35,7 @@ export function servedFileSystem(
   const { key: keyFile } = options;
   // Mounts share only with the same key, so its own mapping is the same for all.
   const squash = squashBeyond(squashOfKey(rights), options.squash);
-  const root = rights?.subtree && { path: rights.subtree.path, ino: meta.snapshots.numberOf(ROOT_INO) };
+  const root = rights?.subtree && { path: rights.subtree.path, ino: rights.subtree.ino };
   return {
     clusterId,
     ...commonOptions(options),

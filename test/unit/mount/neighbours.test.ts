@@ -3,6 +3,10 @@ import { describe, it } from 'node:test';
 import { overlaps } from '../../../mount/neighbours.ts';
 import type { ServedFileSystem } from '../../../mount/serving-process.ts';
 import type { Ino } from '../../../src/base/ids.ts';
+import { servedFileSystem } from '../../../src/daemon/mount/mount-client.ts';
+import type { TreeClient } from '../../../src/library/tree-client.ts';
+
+type MountOptions = Parameters<typeof servedFileSystem>[1];
 
 /** `way` is like `a2/b3`: each name ends with its inode number, which is no part of it. */
 function fileSystem(way: string, root?: { path: string; ino: number }): ServedFileSystem {
@@ -35,6 +39,14 @@ describe('two mounts of a cluster', () => {
       assert.deepEqual([overlaps(one, other, '/'), overlaps(other, one, '/')], [expected, expected]);
     });
   }
+
+  it('do not overlap if their keys have different directories, as the leader tells them', () => {
+    const [home, store] = [AB, { path: '/store', ino: 6 }].map((subtree) => {
+      const client = { clusterId: 'c', rights: { name: 'eve', subtree }, steps: [] };
+      return servedFileSystem(client as unknown as TreeClient, { shareCache: true } as MountOptions)!;
+    });
+    assert.deepEqual([overlaps(home!, store!, '/'), overlaps(home!, home!, '/')], [false, true]);
+  });
 
   it('overlap only in what a bind mount shows', () => {
     const found = ['', 'a2', 'a2/b3/c4', 'a2/d6'].map((way) =>
