@@ -25,6 +25,10 @@ function wayOf({ client, steps = [] }: ServedFileSystem): { path: string; ino: n
   return [top, ...below];
 }
 
+/** The path in the whole tree of the directory `root` of the file system `served`. */
+export const pathInTree = (served: ServedFileSystem, root: string): string =>
+  posix.resolve(wayOf(served).at(-1)!.path, `.${root}`);
+
 /**
  * Whether the directory `root` of the file system `served` lies in the wanted directory, or above
  * it. A record has the names of its own time, so inode numbers decide where they can.

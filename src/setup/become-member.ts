@@ -9,7 +9,7 @@ import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { checkMount, requireUnits, type SetupFlags } from './checks.ts';
 import { DRY_RUN_END, execute, installedCommand, say } from './execute.ts';
-import { mountOptionsOf, shellWord } from './file-texts.ts';
+import { leaveCommand, mountOptionsOf, shellWord } from './file-texts.ts';
 import { thisInstallation } from './installation.ts';
 import { keyFileOf, mountFile, serverFile } from './layout.ts';
 import type { MachineView } from './machine-view.ts';
@@ -31,7 +31,7 @@ export const describe = ({ role, name, server }: MachineRecord): string =>
 /** The record of an earlier run, with what a person has changed in the settings since. */
 function asEdited(record: MachineRecord): MachineRecord {
   const own = record.server && ownServer();
-  const mount = record.mount && (directoryIn(mountFile()) ?? record.mount);
+  const mount = record.mount && (directoryIn(mountFile(record.instance)) ?? record.mount);
   if (own === undefined || record.server === undefined) return { ...record, mount };
   const server = { ...record.server, advertise: own.servers[0] ?? record.server.advertise, data: own.data };
   return { ...record, name: own.name, server, mount };
@@ -45,8 +45,8 @@ export async function resumed(
 ): Promise<MachineRecord> {
   if (stored.state === 'leaving' || stored.state === 'left') {
     throw new CliError(
-      'this machine has begun to leave its cluster',
-      `finish that with: ringfs leave${stored.state === 'leaving' ? '; or stay with: ringfs join' : ''}`,
+      `this machine has begun to leave ${stored.instance === undefined ? 'its cluster' : stored.mount}`,
+      `finish that with: ${leaveCommand(stored)}${stored.state === 'leaving' ? '; or stay with: ringfs join' : ''}`,
     );
   }
   const record = asEdited(stored);
@@ -55,7 +55,9 @@ export async function resumed(
     if (flags[flag] === undefined || flags[flag] === has[flag]) continue;
     throw new CliError(
       `this machine is ${describe(record)} already${has[flag] === undefined ? '' : `, and its ${flag} setting is ${has[flag]}`}`,
-      'repeat the command with the same settings, or begin anew after: ringfs leave',
+      flag === 'mount' && record.state === 'member'
+        ? 'for a further directory, get an invitation with ringfs invite client --path DIR, and run: ringfs join DIR'
+        : `repeat the command with the same settings, or begin anew after: ${leaveCommand(record)}`,
     );
   }
   if (record.mount !== undefined || flags.mount === undefined) return record;
@@ -92,8 +94,8 @@ export async function prepare(
 }
 
 /** The server's own address first, because the others may have left. */
-export function clusterOf({ role, server, servers }: MachineRecord): string[] {
-  useAdministratorKeys(keyFileOf(role));
+export function clusterOf({ role, instance, server, servers }: MachineRecord): string[] {
+  useAdministratorKeys(keyFileOf(role, instance));
   return [...new Set([...(server === undefined ? [] : [server.advertise]), ...servers])];
 }
 
@@ -156,7 +158,7 @@ export async function becomeMember(
     return false;
   }
   await serving();
-  if (mount !== undefined && machine.hasSystemd) await untilMounted(machine, mount);
+  if (mount !== undefined && machine.hasSystemd) await untilMounted(machine, mount, record.instance);
   return true;
 }
 

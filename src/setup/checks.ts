@@ -78,7 +78,7 @@ function takeLock(): () => void {
   }
 }
 
-function defaultName(): string {
+export function defaultName(): string {
   const [name = ''] = hostname().split('.');
   if (isServerId(name) && name !== 'localhost') return name;
   throw usageError(

@@ -11,6 +11,10 @@ const isPlain = (text: string): boolean => /^[\w@+=:,./-]+$/.test(text);
 export const shellWord = (text: string): string =>
   isPlain(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
+/** The command that undoes the join of this record. */
+export const leaveCommand = ({ instance, mount }: Pick<MachineRecord, 'instance' | 'mount'>): string =>
+  `ringfs leave${instance === undefined ? '' : ` ${shellWord(mount ?? 'DIR')}`}`;
+
 /** A value in an EnvironmentFile of systemd.exec(5). */
 const environmentValue = (text: string): string =>
   isPlain(text) ? text : `"${text.replaceAll(/["\\$`]/g, '\\$&')}"`;
@@ -43,8 +47,8 @@ export function serverText({ command, name, servers }: MachineRecord, server: Se
   return `${head}\n${stringify(settings, { lineWidth: 0 })}`;
 }
 
-export const mountOptionsOf = ({ role, readOnly }: MachineRecord): string =>
-  `key=${keyFileOf(role)},bg${readOnly === true ? ',ro' : ''}`;
+export const mountOptionsOf = ({ role, instance, readOnly, isSeparate }: MachineRecord): string =>
+  `key=${keyFileOf(role, instance)},bg${readOnly === true ? ',ro' : ''}${isSeparate === true ? ',nosharecache' : ''}`;
 
 export const mountText = (record: MachineRecord, directory: string): string =>
   [

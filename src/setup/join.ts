@@ -4,6 +4,7 @@ import { checkClientKey } from '../admin/discovery/key-check.ts';
 import { useAdministratorKeys } from '../admin/discovery/keys.ts';
 import { readMachineFiles } from '../admin/discovery/machine-clusters.ts';
 import { InvitationRefused, newClaim, redeem, type Welcome } from '../admin/invitations/redeem.ts';
+import { defined } from '../base/assert.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import type { Invitation } from '../io/tls/invitation.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
@@ -12,6 +13,14 @@ import { addressTowards, warnOfFleeting, withPort } from './address.ts';
 import { becomeMember, describe, planPreparation, prepare, resumed, tellState } from './become-member.ts';
 import { asSetup, checkNewMachine, requireNoSettings, type SetupFlags, whileListening } from './checks.ts';
 import { execute } from './execute.ts';
+import { leaveCommand } from './file-texts.ts';
+import {
+  checkFurtherMount,
+  furtherInstances,
+  furtherName,
+  instanceFor,
+  refuseOverlap,
+} from './further-directory.ts';
 import {
   invitationOfArgument,
   invitationOfInput,
@@ -24,6 +33,9 @@ import { type MachineRecord, readRecord, recordStep } from './record.ts';
 
 interface JoinFlags extends SetupFlags {
   readonly replace?: boolean;
+  readonly nosharecache?: boolean;
+  /** Set for a further directory. */
+  readonly instance?: string | undefined;
   /** The invitation was an argument of the command. */
   readonly isArgument?: boolean;
 }
@@ -35,6 +47,7 @@ const CLOCK_SKEW_MS_MAX = 60_000;
 /** Throws a usage error unless the command line fits the kind of the invitation. */
 function checkKind(kind: Invitation['kind'], directory: string | undefined, flags: JoinFlags): void {
   if (kind === 'server') {
+    if (flags.nosharecache === true) throw usageError('--nosharecache is for the directory of a client');
     if (directory === undefined) return;
     throw usageError(
       'this invitation is for a server, and a directory asks for a client',
@@ -74,8 +87,15 @@ async function newcomer(
   flags: JoinFlags,
 ): Promise<MachineRecord> {
   const { kind: role, servers } = invitation;
+  const { instance, nosharecache: isSeparate } = flags;
+  const asking = { state: 'asking', command: 'join', host: hostname(), role, servers, isSeparate } as const;
+  if (instance !== undefined) {
+    const mount = defined(flags.mount, 'the further directory');
+    await checkFurtherMount(machine, mount);
+    return { ...asking, instance, mount, name: defined(flags.name, 'the name of the further directory') };
+  }
   const { name, data, mount } = await checkNewMachine(machine, role, flags);
-  const record = { state: 'asking', command: 'join', host: hostname(), role, name, servers, mount } as const;
+  const record = { ...asking, name, mount };
   if (role === 'client') return record;
   const advertise = flags.advertise ?? withPort(await addressTowards(servers), DEFAULT_PORT);
   warnOfFleeting(advertise);
@@ -100,6 +120,7 @@ async function getAdmitted(
     redeem(invitation, { ...wish, dryRun: true, dialBack }, REDEEM_TIMEOUT_MS);
   let welcome = await (address === undefined ? trial(false) : whileListening(address, () => trial(true)));
   if (flags.isArgument === true) refuseReusable(invitation, welcome);
+  if (flags.instance !== undefined && flags.nosharecache !== true) await refuseOverlap(welcome);
   const skewMs = Math.abs(welcome.clockMs - Date.now());
   if (skewMs > CLOCK_SKEW_MS_MAX) {
     warn(
@@ -111,7 +132,7 @@ async function getAdmitted(
     redeem: async () => {
       welcome = await redeem(invitation, wish, REDEEM_TIMEOUT_MS).catch(async (error: unknown) => {
         if (error instanceof InvitationRefused) {
-          await execute([{ kind: 'remove', path: recordFile() }], flags);
+          await execute([{ kind: 'remove', path: recordFile(flags.instance) }], flags);
         }
         throw error;
       });
@@ -122,19 +143,23 @@ async function getAdmitted(
 }
 
 /** The mount of a revoked client still runs, but refuses every call. Throws CliError. */
-async function checkOwnKey({ role, servers }: MachineRecord): Promise<void> {
-  const keyFile = keyFileOf(role);
+async function checkOwnKey(record: MachineRecord): Promise<void> {
+  const { role, instance, servers } = record;
+  const keyFile = keyFileOf(role, instance);
   if (role !== 'client' || !existsSync(keyFile)) return;
   useAdministratorKeys(keyFile);
   const named = readMachineFiles(configDirectory()).clusters.find((each) => each.keyFile === keyFile);
   await checkClientKey(named?.servers ?? servers).catch((error: unknown) => {
-    throw new CliError((error as Error).message, 'run ringfs leave, and then join with a new invitation');
+    throw new CliError(
+      (error as Error).message,
+      `run ${leaveCommand(record)}, and then join with a new invitation`,
+    );
   });
 }
 
 /** Throws CliError unless a machine that is set up is what `invitation` would make it. */
 function checkSameCluster(record: MachineRecord, invitation: Invitation): void {
-  const keyFile = keyFileOf(record.role);
+  const keyFile = keyFileOf(record.role, record.instance);
   // Without its key file, the machine is between two steps of this very command.
   const isOther =
     existsSync(keyFile) && useAdministratorKeys(keyFile)?.fingerprint !== invitation.fingerprint;
@@ -151,13 +176,13 @@ function checkSameCluster(record: MachineRecord, invitation: Invitation): void {
 export async function runJoin(
   first: string | undefined,
   second: string | undefined,
-  given: Omit<JoinFlags, 'isArgument'>,
+  given: Omit<JoinFlags, 'isArgument' | 'instance'>,
 ): Promise<void> {
   // The title replaces the arguments that ps(1) shows.
   process.title = 'ringfs join';
   const isDirectory = first?.startsWith('/') === true;
   if (isDirectory && second !== undefined) {
-    throw usageError('a client has one directory', 'write: ringfs join DIR; it then asks for the invitation');
+    throw usageError('a join takes one directory', 'write: ringfs join DIR; it then asks for the invitation');
   }
   const [word, directory] = isDirectory ? ['-', first] : [first, second];
   const argument = word === undefined || word === '-' ? undefined : invitationOfArgument(word);
@@ -165,12 +190,22 @@ export async function runJoin(
   try {
     await asSetup('join', given, async () => {
       const machine = thisMachine();
-      const stored = readRecord();
+      const own = readRecord();
+      const instance = instanceFor(machine, own, directory);
+      const stored = instance === undefined ? own : readRecord(instance);
       const begun = stored?.state === 'asking' ? undefined : stored;
-      const flags = { ...given, mount: directory ?? given.mount, isArgument: argument !== undefined };
+      const isFurther = own !== undefined && instance !== undefined;
+      const keepsName = begun !== undefined && (given.name ?? own?.name) === own?.name;
+      const flags = {
+        ...given,
+        ...(isFurther && { instance, name: keepsName ? undefined : furtherName(own, instance, given.name) }),
+        mount: directory ?? given.mount,
+        isArgument: argument !== undefined,
+      };
       const read = async (): Promise<Invitation> => {
         const invitation = argument ?? (await invitationOfInput());
         checkKind(invitation.kind, directory, given);
+        if (isFurther && begun === undefined) checkSameCluster(own, { ...invitation, kind: own.role });
         return invitation;
       };
       let record: MachineRecord;
@@ -183,9 +218,19 @@ export async function runJoin(
         isUsed = begun.state === 'admitted';
       }
       if (await becomeMember(machine, record, flags)) await tellState(record);
+      if (word === undefined) await resumeFurther(machine, { dryRun: given.dryRun === true });
     });
   } finally {
     if (argument !== undefined && !isUsed) warnOfArgument(argument);
+  }
+}
+
+/** An unfinished `leave` has stopped these mounts too. Throws CliError. */
+async function resumeFurther(machine: MachineView, flags: JoinFlags): Promise<void> {
+  for (const stored of furtherInstances(machine).flatMap((instance) => readRecord(instance) ?? [])) {
+    if (stored.state === 'asking') continue;
+    const record = await goOn(machine, stored, undefined, flags);
+    if (await becomeMember(machine, record, flags)) await tellState(record);
   }
 }
 

@@ -27,10 +27,16 @@ export const HELPERS = ['ringfs', 'fuse.ringfs', 'fuseblk.ringfs'].flatMap((type
 
 export const configPath = (name: string): string => path.join(configDirectory(), name);
 export const serverFile = (): string => configPath('server.yaml');
-export const recordFile = (): string => configPath('machine.json');
-export const mountFile = (): string => configPath('mount/main.conf');
-export const keyFileOf = (role: 'server' | 'client'): string =>
-  configPath(role === 'client' ? 'client.key' : 'cluster.key');
+
+/** Of the mount service. The functions below take another instance for a further directory. */
+export const MAIN_INSTANCE = 'main';
+export const recordFile = (instance?: string): string =>
+  configPath(instance === undefined ? 'machine.json' : `mount/${instance}.json`);
+export const mountFile = (instance: string = MAIN_INSTANCE): string => configPath(`mount/${instance}.conf`);
+export const keyFileOf = (role: 'server' | 'client', instance?: string): string =>
+  configPath(
+    instance === undefined ? `${role === 'client' ? 'client' : 'cluster'}.key` : `mount/${instance}.key`,
+  );
 
 /** The unit that reads a file such as /etc/ringfs/mount/main.conf. */
 export const mountUnitOf = (file: string): string => `ringfs-mount@${path.basename(file, '.conf')}.service`;

@@ -17,9 +17,18 @@ import { hasTerminal, printable } from '../text/terminal-text.ts';
 import { CLUSTER_TIMEOUT_MS } from './become-member.ts';
 import { asSetup } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
-import { configPath, keyFileOf, mountFile, recordFile, SERVER_UNIT, serverFile } from './layout.ts';
-import { thisMachine } from './machine-view.ts';
-import { type Leaving, type MountService, planLeave, waitsForStop } from './plan-leave.ts';
+import { furtherInstances, instanceAt } from './further-directory.ts';
+import {
+  configPath,
+  keyFileOf,
+  MAIN_INSTANCE,
+  mountFile,
+  recordFile,
+  SERVER_UNIT,
+  serverFile,
+} from './layout.ts';
+import { type MachineView, thisMachine } from './machine-view.ts';
+import { type Leaving, type MountService, planLeave, planUnmounts, waitsForStop } from './plan-leave.ts';
 import { type MachineRecord, readRecord } from './record.ts';
 import { serverAnswers } from './services.ts';
 import { directoryIn, ownServer } from './settings.ts';
@@ -35,17 +44,21 @@ type Farewell = Leaving['record'];
 const isMountFile = (file: string): boolean => path.dirname(file) === path.dirname(mountFile());
 
 /** The settings decide, because a person may have written or changed them. Throws CliError. */
-function farewellOf(stored: MachineRecord | undefined, clusters: readonly MachineCluster[]): Farewell {
+function farewellOf(
+  stored: MachineRecord | undefined,
+  clusters: readonly MachineCluster[],
+  { instance, leftFolder }: Pick<Farewell, 'instance' | 'leftFolder'>,
+): Farewell {
   if (stored?.state === 'left' && stored.leftFolder !== undefined) {
     return { ...stored, leftFolder: stored.leftFolder };
   }
-  const leftFolder = `left-${new Date().toISOString().slice(0, 19).replace('T', '-').replaceAll(':', '')}`;
-  const own = ownServer();
+  const own = instance === undefined ? ownServer() : undefined;
   const base = {
     command: 'join',
     keepsKey: stored === undefined,
     ...stored,
     state: 'leaving',
+    instance,
     leftFolder,
   } as const;
   if (own !== undefined) {
@@ -55,7 +68,7 @@ function farewellOf(stored: MachineRecord | undefined, clusters: readonly Machin
     const server = { advertise: servers[0] ?? '', data: path.resolve('/', data), roles: [], rejoin: false };
     return { ...base, role: 'server', name, servers, server, keyFile: own.keyFile };
   }
-  const client = clusters.find(({ keyFile }) => keyFile === keyFileOf('client'));
+  const client = clusters.find(({ keyFile }) => keyFile === keyFileOf('client', instance));
   if (stored === undefined && client === undefined) {
     throw new CliError(
       `this machine is neither a server nor a client with a key of its own: ${configDirectory()} has no such settings`,
@@ -66,9 +79,10 @@ function farewellOf(stored: MachineRecord | undefined, clusters: readonly Machin
   return {
     ...base,
     role,
-    name: stored?.name ?? 'this machine',
+    name: stored?.name ?? (instance === undefined ? 'this machine' : 'this directory'),
+    ...(instance !== undefined && { mount: directoryIn(mountFile(instance)) ?? stored?.mount }),
     servers,
-    keyFile: keyFileOf(role),
+    keyFile: keyFileOf(role, instance),
   };
 }
 
@@ -84,11 +98,11 @@ async function mountServices(users: readonly MachineCluster[]): Promise<MountSer
 
 /** They would lose their key, and a mount could then no longer store its data. Throws CliError. */
 async function refuseOtherUsers(
-  { keyFile, role }: Farewell,
+  { keyFile, role, instance }: Farewell,
   users: readonly MachineCluster[],
   services: readonly MountService[],
 ): Promise<void> {
-  if (keyFile !== keyFileOf(role)) return;
+  if (keyFile !== keyFileOf(role, instance)) return;
   const other = users.find(({ file }) => file !== serverFile() && !isMountFile(file));
   if (other !== undefined) {
     throw new CliError(
@@ -125,11 +139,11 @@ function orForce(error: unknown): never {
 }
 
 /** A clone would retire the machine that it was made from. Throws CliError. */
-function refuseClone({ host, name }: Farewell): void {
+function refuseClone({ host, name, instance }: Farewell): void {
   if (host === undefined || host === hostname()) return;
   throw new CliError(
     `${name} has joined on the host ${host}, and this is ${hostname()}`,
-    `if this is a clone, run ringfs leave --force, and keep ${name} in the cluster; if it was renamed, correct host in ${recordFile()}`,
+    `if this is a clone, run ringfs leave --force, and keep ${name} in the cluster; if it was renamed, correct host in ${recordFile(instance)}`,
   );
 }
 
@@ -153,7 +167,7 @@ async function confirm(steps: readonly Step[], { name }: Farewell, flags: LeaveF
 }
 
 async function tellEnd(record: Farewell, hasKey: boolean): Promise<void> {
-  const { name, role, server, servers, leftFolder, isForced } = record;
+  const { name, role, instance, server, servers, leftFolder, isForced } = record;
   if (isForced === true) {
     const command = role === 'server' ? 'cluster remove' : 'client revoke';
     const who = name.includes(' ') ? 'NAME' : name;
@@ -169,54 +183,95 @@ async function tellEnd(record: Farewell, hasKey: boolean): Promise<void> {
   }
   const [settings, data] = [configPath(leftFolder), server && path.join(server.data, leftFolder)];
   if (existsSync(settings)) {
-    const hasKept = existsSync(path.join(settings, path.basename(keyFileOf(role))));
+    const hasKept = existsSync(path.join(settings, path.basename(keyFileOf(role, instance))));
     say(`The settings ${hasKept ? 'and the secret key ' : ''}are kept in ${settings}.`);
   }
   if (data !== undefined && existsSync(data)) {
     say(`The data is kept in ${data}.${isForced === true ? '' : ' The cluster does not need it any more.'}`);
   }
-  say('The program stays installed, so this machine can join again.');
+  if (instance === undefined) say('The program stays installed, so this machine can join again.');
 }
 
-/** Throws CliError. */
-export const runLeave = (flags: LeaveFlags): Promise<void> =>
-  asSetup('leave', flags, async () => {
-    const [machine, stored] = [thisMachine(), readRecord()];
-    if (stored?.state === 'asking') {
-      await execute([{ kind: 'remove', path: recordFile() }], flags);
-      return say(
-        '',
-        flags.dryRun === true ? DRY_RUN_END : 'This machine had not finished joining a cluster.',
-      );
-    }
-    const { clusters } = readMachineFiles(configDirectory());
-    let record = farewellOf(stored, clusters);
-    const { keyFile, name, server } = record;
-    const users = clusters.filter((each) => keyFile !== undefined && each.keyFile === keyFile);
-    const mounts = await mountServices(users);
-    await refuseOtherUsers(record, users, mounts);
-    const needsCluster = record.state === 'leaving' && flags.force !== true;
-    const keys = keysOf(keyFile, needsCluster);
-    const hasKey = keyFile === undefined || keys !== undefined;
-    // Invitations give servers no content key, so a person has added this one.
-    if (server !== undefined && keys?.contentKey !== undefined) record = { ...record, keepsKey: true };
-    if (needsCluster) refuseClone(record);
-    if (needsCluster) record = await withConsent(record).catch(orForce);
-    else if (record.state === 'leaving') record = { ...record, isForced: true };
-    const answers = hasKey && server !== undefined && (await serverAnswers(name, server.advertise));
-    const leaving = { record, mounts, serverAnswers: answers };
-    const waits = waitsForStop(machine, leaving);
-    const cluster = (): ClusterClient => new ClusterClient(record.servers, CLUSTER_TIMEOUT_MS);
-    const steps = planLeave(machine, leaving);
-    await confirm(steps, record, flags);
-    await execute(steps, flags, {
-      retire: async () => void (await retireServer(cluster(), name, {})),
-      revoke: () => retireClient(cluster()),
-    });
-    if (flags.dryRun === true) return say('', DRY_RUN_END);
-    if (!waits) return await tellEnd(record, hasKey);
-    say(
-      '',
-      `The server does not run as ${SERVER_UNIT}. Stop it for good, and then finish with: ringfs leave`,
+/** The leave of the machine itself, or of one further directory. */
+interface Part {
+  readonly record: Farewell;
+  readonly hasKey: boolean;
+  readonly waits: boolean;
+  readonly unmounts: readonly Step[];
+  readonly steps: readonly Step[];
+}
+
+/** Makes all checks, and changes nothing. Throws CliError. */
+async function planPart(machine: MachineView, farewell: Farewell, flags: LeaveFlags): Promise<Part> {
+  let record = farewell;
+  const { keyFile, name, server } = record;
+  const { clusters } = readMachineFiles(configDirectory());
+  const users = clusters.filter((each) => keyFile !== undefined && each.keyFile === keyFile);
+  const mounts = await mountServices(users);
+  await refuseOtherUsers(record, users, mounts);
+  const needsCluster = record.state === 'leaving' && flags.force !== true;
+  const keys = keysOf(keyFile, needsCluster);
+  const hasKey = keyFile === undefined || keys !== undefined;
+  // Invitations give servers no content key, so a person has added this one.
+  if (server !== undefined && keys?.contentKey !== undefined) record = { ...record, keepsKey: true };
+  if (needsCluster) refuseClone(record);
+  if (needsCluster) record = await withConsent(record).catch(orForce);
+  else if (record.state === 'leaving') record = { ...record, isForced: true };
+  const answers = hasKey && server !== undefined && (await serverAnswers(name, server.advertise));
+  const leaving = { record, mounts, serverAnswers: answers };
+  const [unmounts, steps] = [planUnmounts(machine, leaving), planLeave(machine, leaving)];
+  return { record, hasKey, waits: waitsForStop(machine, leaving), unmounts, steps };
+}
+
+/** The further directories first. Undefined stands for the machine itself. Throws CliError. */
+function instancesToLeave(machine: MachineView, directory: string | undefined): (string | undefined)[] {
+  if (directory === undefined) return [...furtherInstances(machine), undefined];
+  const instance = instanceAt(machine, directory);
+  if (instance === MAIN_INSTANCE) {
+    throw new CliError(
+      `${directory} is the first directory of this machine, and cannot leave alone`,
+      'to take the whole machine out of its cluster, run: ringfs leave',
     );
+  }
+  const files = instance === undefined ? [] : [recordFile(instance), keyFileOf('client', instance)];
+  if (files.some((file) => machine.entry(file) !== undefined)) return [instance];
+  throw new CliError(
+    `this machine has not joined with ${directory}`,
+    `its directories are in ${configPath('mount')}`,
+  );
+}
+
+async function finish({ record, hasKey, waits, steps }: Part, flags: LeaveFlags): Promise<void> {
+  const cluster = (): ClusterClient => new ClusterClient(record.servers, CLUSTER_TIMEOUT_MS);
+  keysOf(record.keyFile, false);
+  await execute(steps, flags, {
+    retire: async () => void (await retireServer(cluster(), record.name, {})),
+    revoke: () => retireClient(cluster()),
+  });
+  if (flags.dryRun === true) return;
+  if (!waits) return await tellEnd(record, hasKey);
+  say('', `The server does not run as ${SERVER_UNIT}. Stop it for good, and then finish with: ringfs leave`);
+}
+
+/** With `directory`, only that further directory leaves. Throws CliError. */
+export const runLeave = (directory: string | undefined, flags: LeaveFlags): Promise<void> =>
+  asSetup('leave', flags, async () => {
+    const machine = thisMachine();
+    const { clusters } = readMachineFiles(configDirectory());
+    const leftFolder = `left-${new Date().toISOString().slice(0, 19).replace('T', '-').replaceAll(':', '')}`;
+    const [first, parts]: [Step[], Part[]] = [[], []];
+    for (const instance of instancesToLeave(machine, directory)) {
+      const stored = readRecord(instance);
+      if (stored?.state === 'asking') first.push({ kind: 'remove', path: recordFile(instance) });
+      else parts.push(await planPart(machine, farewellOf(stored, clusters, { instance, leftFolder }), flags));
+    }
+    // No key ends while a program may still keep one of the mounts busy.
+    first.push(...parts.flatMap(({ unmounts }) => unmounts));
+    const last = parts.at(-1);
+    const all = [...first, ...parts.flatMap(({ steps }) => steps)];
+    if (last !== undefined) await confirm(all, last.record, flags);
+    await execute(first, flags);
+    for (const part of parts) await finish(part, flags);
+    if (flags.dryRun === true) say('', DRY_RUN_END);
+    else if (last === undefined) say('', 'This machine had not finished joining a cluster.');
   });

@@ -45,20 +45,26 @@ function dataSteps(machine: MachineView, data: string, leftFolder: string): Step
     .map((file) => ({ kind: 'move', path: file, folder: path.join(data, leftFolder) }));
 }
 
+/** The mounts end first, because they may need the server and their keys to store their data. */
+export const planUnmounts = (machine: MachineView, { record, mounts }: Leaving): Step[] =>
+  mounts.flatMap(({ file, mountPoint }): Step[] => [
+    ...(mountPoint === undefined
+      ? []
+      : [{ kind: 'unmount', path: mountPoint, force: record.isForced === true } as const]),
+    ...stopOf(machine, mountUnitOf(file)),
+  ]);
+
 /**
- * The mounts end first, because they may need the server to store their data. The server runs until
- * the cluster has taken over its blocks. The record goes last, so a repetition finds all the rest.
+ * Follows `planUnmounts`. The server runs until the cluster has taken over its blocks. The record
+ * goes last, so a repetition finds all the rest.
  */
 export function planLeave(machine: MachineView, leaving: Leaving): Step[] {
   const { record, mounts } = leaving;
-  const { state, role, name, server, leftFolder, isForced = false } = record;
+  const { state, role, instance, name, server, leftFolder, isForced = false } = record;
   const exists = (file: string): boolean => machine.entry(file) !== undefined;
   const keep = (file: string): Step => ({ kind: 'move', path: file, folder: configPath(leftFolder) });
   const remove = (file: string): Step => ({ kind: 'remove', path: file });
-  const steps = mounts.flatMap(({ file, mountPoint }): Step[] => [
-    ...(mountPoint === undefined ? [] : [{ kind: 'unmount', path: mountPoint, force: isForced } as const]),
-    ...stopOf(machine, mountUnitOf(file)),
-  ]);
+  const steps: Step[] = [];
   if (state === 'leaving') {
     const task = role === 'server' ? 'retire' : 'revoke';
     if (!isForced) steps.push(recordStep(record), { kind: 'cluster', task, name });
@@ -68,13 +74,13 @@ export function planLeave(machine: MachineView, leaving: Leaving): Step[] {
   if (server !== undefined) {
     steps.push(...stopOf(machine, SERVER_UNIT), ...dataSteps(machine, server.data, leftFolder));
   }
-  const dropIn = machine.entry(DATA_DROP_IN);
+  const dropIn = instance === undefined ? machine.entry(DATA_DROP_IN) : undefined;
   if (dropIn?.kind === 'file' && isUnedited(dropIn.text)) steps.push(remove(DATA_DROP_IN));
-  const settings = [...mounts.map(({ file }) => file), serverFile()];
+  const settings = [...mounts.map(({ file }) => file), ...(instance === undefined ? [serverFile()] : [])];
   // A key that the cluster still honours may be the last way to its files.
-  const key = [keyFileOf(role)]
+  const key = [keyFileOf(role, instance)]
     .filter((file) => file === record.keyFile && exists(file))
     .map(isForced || record.keepsKey === true ? keep : remove);
   const guarded = record.mount === undefined ? [] : [{ kind: 'unguard', path: record.mount } as const];
-  return [...steps, ...settings.filter(exists).map(keep), ...key, ...guarded, remove(recordFile())];
+  return [...steps, ...settings.filter(exists).map(keep), ...key, ...guarded, remove(recordFile(instance))];
 }

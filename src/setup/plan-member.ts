@@ -1,5 +1,5 @@
 import { CliError } from '../text/cli-error.ts';
-import { dataDropInText, mountText, serverText } from './file-texts.ts';
+import { dataDropInText, leaveCommand, mountText, serverText } from './file-texts.ts';
 import {
   DATA_DROP_IN,
   DEFAULT_SERVER_DATA,
@@ -63,15 +63,15 @@ export function planPlaces(machine: MachineView, { server, mount }: MachineRecor
 }
 
 /** Throws CliError if the key is lost. */
-function planKey(machine: MachineView, { role, key }: MachineRecord): Plan {
-  const file = keyFileOf(role);
+function planKey(machine: MachineView, { role, instance, key, mount }: MachineRecord): Plan {
+  const file = keyFileOf(role, instance);
   if (machine.entry(file) !== undefined) return steps();
   if (key === undefined) {
     throw new CliError(
       `${file} is missing`,
       role === 'server'
         ? 'copy it from another server, with mode 640 and the group ringfs'
-        : 'run ringfs leave --force, and join with a new invitation',
+        : `run ${leaveCommand({ instance, mount })} --force, and join with a new invitation`,
     );
   }
   const isForService = role === 'server';
@@ -104,20 +104,20 @@ export const asMember = (record: MachineRecord): MachineRecord => ({
 
 /** All that follows the admission by the cluster. Throws CliError. */
 export function planMember(machine: MachineView, record: MachineRecord, running: Running): Plan {
-  const { state, command, name, server, mount } = record;
+  const { state, command, name, server, mount, instance } = record;
   const files = steps(
     server !== undefined &&
       ifMissing(machine, { path: serverFile(), text: serverText(record, server), mode: 0o644 }),
     mount !== undefined && ['missing', 'bare'].includes(running.mountPoint) && { kind: 'guard', path: mount },
     mount !== undefined &&
-      ifMissing(machine, { path: mountFile(), text: mountText(record, mount), mode: 0o644 }),
+      ifMissing(machine, { path: mountFile(instance), text: mountText(record, mount), mode: 0o644 }),
   );
   const enrols = state !== 'member' && server !== undefined;
   const services = steps(
     server !== undefined && startOf(machine, SERVER_UNIT),
     enrols && { kind: 'cluster', task: command === 'init' ? 'begin' : 'enrol', name },
     enrols && endOfRejoin(machine, record, server),
-    mount !== undefined && startOf(machine, mountUnitOf(mountFile())),
+    mount !== undefined && startOf(machine, mountUnitOf(mountFile(instance))),
     state !== 'member' && recordStep(asMember(record)),
   );
   return together(

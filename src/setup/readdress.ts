@@ -8,6 +8,7 @@ import { warn } from '../text/terminal-text.ts';
 import { type AddressChanges, hasNewAddress, parseChanges, withChanges } from './address-changes.ts';
 import { asSetup } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
+import { furtherInstances } from './further-directory.ts';
 import { configPath, mountUnitOf, recordFile, SERVER_UNIT, serverFile } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { mountPointState } from './services.ts';
@@ -20,7 +21,7 @@ interface Settings {
   readonly unit?: string;
 }
 
-function settingsOfMachine(): Settings[] {
+function settingsOfMachine(machine: MachineView): Settings[] {
   const mounts = (ifReadable(() => readdirSync(configPath('mount'))) ?? [])
     .filter((name) => name.endsWith('.conf'))
     .map((name) => configPath(`mount/${name}`));
@@ -28,7 +29,7 @@ function settingsOfMachine(): Settings[] {
     { file: serverFile(), unit: SERVER_UNIT },
     { file: configPath('gateway.yaml'), unit: 'ringfs-gateway.service' },
     ...mounts.sort().map((file) => ({ file, unit: mountUnitOf(file) })),
-    { file: recordFile() },
+    ...[undefined, ...furtherInstances(machine)].map((instance) => ({ file: recordFile(instance) })),
   ];
 }
 
@@ -42,7 +43,7 @@ async function renewalOf(file: string, unit: string): Promise<Step> {
 async function plan(machine: MachineView, changes: AddressChanges): Promise<Step[] | undefined> {
   const [files, services]: [Step[], Step[]] = [[], []];
   let isConcerned = false;
-  for (const { file, unit } of settingsOfMachine()) {
+  for (const { file, unit } of settingsOfMachine(machine)) {
     const old = ifReadable(() => readFileSync(file, 'utf8')) ?? '';
     const text = withChanges(old, changes);
     if (!hasNewAddress(text, changes)) continue;

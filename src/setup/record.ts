@@ -34,6 +34,10 @@ const schema = z.object({
     })
     .optional(),
   mount: z.string().optional(),
+  /** Only of a further directory: its instance of the mount service, which names its files. */
+  instance: z.string().optional(),
+  /** The mount has the option `nosharecache`. */
+  isSeparate: z.boolean().optional(),
   readOnly: z.boolean().optional(),
   /** `init` has made a content key. The key file may lose it later. */
   encrypts: z.boolean().optional(),
@@ -57,26 +61,26 @@ export type MachineRecord = Readonly<z.infer<typeof schema>>;
 export type ServerRecord = NonNullable<MachineRecord['server']>;
 
 /** Undefined if no command has begun. Throws CliError. */
-export function readRecord(): MachineRecord | undefined {
-  const file = recordFile();
+export function readRecord(instance?: string): MachineRecord | undefined {
+  const file = recordFile(instance);
   if (!existsSync(file)) return undefined;
   try {
     const raw: unknown = JSON.parse(readFileSync(file, 'utf8'));
     refuseVersion(file, raw, { oldest: FORMAT, newest: FORMAT });
-    return schema.parse(raw);
+    return { ...schema.parse(raw), instance };
   } catch (error) {
     if (error instanceof CliError) throw error;
     // The message of a parser could quote the key.
     throw new CliError(
       `${file} is damaged`,
-      'remove it; servers, mounts and ringfs leave work without this file',
+      `remove it; servers, mounts and ringfs leave${instance === undefined ? '' : ' DIR'} work without this file`,
     );
   }
 }
 
 export const recordStep = (record: MachineRecord): FileStep => ({
   kind: 'file',
-  path: recordFile(),
+  path: recordFile(record.instance),
   text: `${JSON.stringify({ format: FORMAT, ...record }, null, 2)}\n`,
   mode: 0o600,
   isSecret: true,

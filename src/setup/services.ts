@@ -69,5 +69,5 @@ async function untilWorking(
 export const untilServing = (machine: MachineView, name: string, address: string): Promise<void> =>
   untilWorking(machine, SERVER_UNIT, () => serverAnswers(name, address));
 
-export const untilMounted = (machine: MachineView, directory: string): Promise<void> =>
-  untilWorking(machine, mountUnitOf(mountFile()), () => isMountServed(directory));
+export const untilMounted = (machine: MachineView, directory: string, instance?: string): Promise<void> =>
+  untilWorking(machine, mountUnitOf(mountFile(instance)), () => isMountServed(directory));

@@ -42,13 +42,15 @@ const JOIN_HELP = `
 An invitation comes from ringfs init, or from ringfs invite on a server. This command asks for it,
 or reads it from standard input. Every user can see an argument, so only an invitation with a single
 use may be one.
-A client gets a key of its own, and a hard mount that comes back at each boot.
+A client gets a key of its own, and a hard mount that comes back at each boot. With another
+invitation and another directory, a machine joins again, and gets a further key with other rights.
 ${REPEAT}
 
 Examples:
   ringfs join                             this machine becomes a server
   ringfs join /mnt/ringfs                 this machine becomes a client
   ringfs join /mnt/ringfs <FILE           the same, with the invitation in a file
+  ringfs join /store                      then a further directory, as the client HOST-store
   ringfs invite server | ssh root@host2 ringfs join
   ringfs join --mount /mnt/ringfs         a server gets the mount too`;
 
@@ -102,12 +104,18 @@ export function addSetup(root: Command): void {
     )
     .argument('[dir]', 'mount point of a client; it is made if it is missing', parseDirectory)
     .option('--replace', 'take the name of a dead server that had another address')
+    .option('--nosharecache', 'mount a further directory although this machine has some of its files already')
     .addOption(dryRun())
     .addHelpText('after', JOIN_HELP)
     .action(lazily(() => import('../../setup/join.ts'), 'runJoin'));
   root
     .command('leave')
-    .description('take this machine out of its cluster')
+    .description('take this machine out of its cluster, or give up one further directory')
+    .argument(
+      '[dir]',
+      'mount point of a further directory; the machine and its other mounts stay',
+      parseDirectory,
+    )
     .option('--force', 'leave without asking the cluster, as its last server or when it is gone')
     .option('-y, --yes', 'do not ask at a terminal')
     .addOption(dryRun())
