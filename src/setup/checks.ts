@@ -8,6 +8,7 @@ import { ownUid, rootFolder } from '../../mount/user-folder.ts';
 import { IDENTITY_FILE } from '../admin/old-release.ts';
 import { isServerId } from '../base/address.ts';
 import { isWithin } from '../base/is-within.ts';
+import { isLeftFolder } from '../base/left-folder.ts';
 import { LockHeld, lockFile } from '../io/folder/lock-file.ts';
 import { splitAddress } from '../io/http/split-address.ts';
 import {
@@ -21,14 +22,7 @@ import { type DryRunFlags, formatBytes } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { listenAddressOf } from './file-texts.ts';
 import { closedAncestorOf } from './installation.ts';
-import {
-  DEFAULT_SERVER_DATA,
-  hiddenFolderOf,
-  isLeftFolder,
-  keyFileOf,
-  mountFile,
-  serverFile,
-} from './layout.ts';
+import { DEFAULT_SERVER_DATA, hiddenFolderOf, keyFileOf, mountFile, serverFile } from './layout.ts';
 import type { MachineView } from './machine-view.ts';
 
 /** Checks that come before the first change. Each one throws CliError or MountError. */
@@ -116,10 +110,14 @@ function warnOfSmallDisk(data: string): void {
   );
 }
 
+export function requireReach(machine: MachineView, folder: string, advice: string): void {
+  const barrier = (machine.hasSystemd ? hiddenFolderOf(folder) : undefined) ?? closedAncestorOf(folder);
+  if (barrier !== undefined) throw new CliError(`the service cannot reach ${folder} in ${barrier}`, advice);
+}
+
 function checkData(machine: MachineView, data: string, mount: string | undefined): void {
   const another = 'name another directory with --data DIR';
-  const barrier = (machine.hasSystemd ? hiddenFolderOf(data) : undefined) ?? closedAncestorOf(data);
-  if (barrier !== undefined) throw new CliError(`the service cannot reach ${data} in ${barrier}`, another);
+  requireReach(machine, data, another);
   if (mount !== undefined && (isWithin(data, mount) || isWithin(mount, data))) {
     throw usageError(`the mount point ${mount} and the data directory ${data} must be apart`);
   }
@@ -165,7 +163,11 @@ export async function checkNewMachine(
 }
 
 /** Checks the address of a future server, and runs `work` while its port accepts connections. */
-export async function whileListening<T>(advertise: string, work: () => Promise<T>): Promise<T> {
+export async function whileListening<T>(
+  advertise: string,
+  work: () => Promise<T>,
+  advice = 'or choose another port with --advertise HOST:PORT',
+): Promise<T> {
   const { host, port } = splitAddress(listenAddressOf(advertise));
   const listener = createServer((socket) => socket.on('error', () => {}).destroy());
   try {
@@ -176,7 +178,7 @@ export async function whileListening<T>(advertise: string, work: () => Promise<T
       code === 'EADDRINUSE'
         ? `another program uses port ${port}`
         : `cannot listen on port ${port}: ${message}`,
-      `see: ss -ltnp 'sport = ${port}', or choose another port with --advertise HOST:PORT`,
+      `see: ss -ltnp 'sport = ${port}', ${advice}`,
     );
   }
   try {

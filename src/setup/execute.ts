@@ -3,6 +3,7 @@ import path from 'node:path';
 import { setGuard } from '../../mount/guard/seal.ts';
 import { findMount, runCommand } from '../../mount/mount-point.ts';
 import { defined } from '../base/assert.ts';
+import { markDisk } from '../daemon/disks/disk-marker.ts';
 import { FAILPOINT_VARIABLE } from '../daemon/server/failpoint.ts';
 import { syncDirectorySync } from '../io/os/sync-directory.ts';
 import { CliError } from '../text/cli-error.ts';
@@ -132,6 +133,10 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
       return await addUser();
     case 'folder':
       return step.isForService === true ? prepareForService(step.path) : makeFolder(step.path);
+    case 'own':
+      return await run('chown', '-R', `${SERVICE_USER}:`, step.path);
+    case 'mark':
+      return await markDisk(step.path, step);
     case 'guard':
       if (await setGuard(step.path, true)) return;
       throw new Skipped(
@@ -161,7 +166,7 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
       return await run('systemctl', 'disable', '--now', step.unit);
     case 'restart':
       // The start may wait for servers on other machines.
-      return await run('systemctl', 'restart', '--no-block', step.unit);
+      return await run('systemctl', 'restart', ...(step.waits === true ? [] : ['--no-block']), step.unit);
     case 'refresh':
       return await run('systemctl', 'reload', step.unit);
     case 'cluster':
@@ -172,10 +177,11 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
 /** Prints each step, and executes it unless this is a dry run. Throws CliError. */
 export async function execute(
   steps: readonly Step[],
-  { dryRun }: DryRunFlags,
+  { dryRun, json }: DryRunFlags & { readonly json?: boolean | undefined },
   tasks: ClusterTasks = {},
 ): Promise<void> {
-  if (dryRun === true) return say(...steps.flatMap(previewOf));
+  const tell = json === true ? warn : say;
+  if (dryRun === true) return steps.flatMap(previewOf).forEach((line) => void tell(line));
   // Services must be able to read what root makes here.
   process.umask(0o022);
   for (const step of steps) {
@@ -189,7 +195,7 @@ export async function execute(
         `${remedy}, and repeat this command; it goes on where it has stopped`,
       );
     });
-    if (warning === undefined) say(resultOf(step));
+    if (warning === undefined) tell(resultOf(step));
     else warn(warning);
     // For tests of interruptions: the process dies after the step that the variable names.
     if (process.env[FAILPOINT_VARIABLE] === actionOf(step)) process.kill(process.pid, 'SIGKILL');

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { stringify } from 'yaml';
 import { isLoopback } from '../base/address.ts';
-import { COMMAND, keyFileOf, PACKAGE_COMMAND } from './layout.ts';
+import { COMMAND, escapedPath, keyFileOf, PACKAGE_COMMAND } from './layout.ts';
 import type { MachineRecord, ServerRecord } from './record.ts';
 
 /** The content of the files that the setup writes. Each format gets its own quoting. */
@@ -86,3 +86,14 @@ export function unitText(packaged: string, searchPath: string | undefined, comma
 /** Lets the server wait for the disk with another data directory, and write below `writable`. */
 export const dataDropInText = (data: string, writable: string): string =>
   signed(`[Unit]\nRequiresMountsFor=${unitWord(data)}\n\n[Service]\nReadWritePaths=${unitWord(writable)}\n`);
+
+/**
+ * Lets the server wait for a further disk, and write below `writable`. Unlike RequiresMountsFor,
+ * this lets it start and go on without a disk that has failed.
+ */
+export function diskDropInText(mountPoint: string, writable: string): string {
+  const unit = `${escapedPath(mountPoint)}.mount`;
+  return signed(
+    `[Unit]\nWants=${unit}\nAfter=${unit}\n\n[Service]\nReadWritePaths=${unitWord(`-${writable}`)}\n`,
+  );
+}

@@ -20,6 +20,16 @@ export const GENERATORS = '/etc/systemd/system-generators';
 export const SERVER_UNIT = 'ringfs-server.service';
 export const DATA_DROP_IN = `${UNITS}/${SERVER_UNIT}.d/ringfs-data.conf`;
 
+/** An absolute path as a part of the name of a unit, see systemd.unit(5). */
+export const escapedPath = (file: string): string =>
+  Buffer.from(file.slice(1))
+    .toString('latin1')
+    .replaceAll(/^\.|[^\w:./]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
+    .replaceAll('/', '-') || '-';
+
+export const diskDropInOf = (disk: string): string =>
+  `${UNITS}/${SERVER_UNIT}.d/ringfs-disk-${escapedPath(disk)}.conf`;
+
 /** fstab(5) has the first type. For a remount or a bind mount, that of the mount table counts. */
 export const HELPERS = ['ringfs', 'fuse.ringfs', 'fuseblk.ringfs'].flatMap((type) =>
   ['mount', 'umount'].map((helper) => `/sbin/${helper}.${type}`),
@@ -40,9 +50,6 @@ export const keyFileOf = (role: 'server' | 'client', instance?: string): string 
 
 /** The unit that reads a file such as /etc/ringfs/mount/main.conf. */
 export const mountUnitOf = (file: string): string => `ringfs-mount@${path.basename(file, '.conf')}.service`;
-
-/** `ringfs leave` moves what it keeps into folders with such names. */
-export const isLeftFolder = (name: string): boolean => /^left-[\d-]+$/.test(name);
 
 /** ProtectHome and PrivateTmp hide these from a server, and a reboot empties /run and /dev/shm. */
 export const hiddenFolderOf = (file: string): string | undefined =>

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { describeMount, ringfsMounts } from '../../mount/local-mounts.ts';
@@ -9,6 +9,7 @@ import { type MachineCluster, readMachineFiles } from '../admin/discovery/machin
 import { awaitSurvival } from '../admin/health/survival.ts';
 import { retireClient, retireServer } from '../admin/retire.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
+import { ifReadable } from '../io/os/if-readable.ts';
 import type { KeyRing } from '../io/tls/key-ring.ts';
 import { CliError } from '../text/cli-error.ts';
 import { typesYes } from '../text/confirm.ts';
@@ -16,6 +17,7 @@ import type { DryRunFlags } from '../text/output.ts';
 import { hasTerminal, printable } from '../text/terminal-text.ts';
 import { CLUSTER_TIMEOUT_MS } from './become-member.ts';
 import { asSetup } from './checks.ts';
+import { disksIn } from './disk-settings.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
 import { furtherInstances, instanceAt } from './further-directory.ts';
 import {
@@ -65,7 +67,14 @@ function farewellOf(
     const { name, data } = own;
     // The server may have been retired already, and then only an earlier run knows the others.
     const servers = [...new Set([...own.servers, ...(stored?.servers ?? [])])];
-    const server = { advertise: servers[0] ?? '', data: path.resolve('/', data), roles: [], rejoin: false };
+    const disks = ifReadable(() => disksIn(readFileSync(serverFile())));
+    const server = {
+      advertise: servers[0] ?? '',
+      data: path.resolve('/', data),
+      roles: [],
+      rejoin: false,
+      disks,
+    };
     return { ...base, role: 'server', name, servers, server, keyFile: own.keyFile };
   }
   const client = clusters.find(({ keyFile }) => keyFile === keyFileOf('client', instance));
@@ -181,12 +190,17 @@ async function tellEnd(record: Farewell, hasKey: boolean): Promise<void> {
     const others = servers.filter((address) => address !== server?.advertise);
     if (role === 'server' && hasKey && others.length > 0) say((await awaitSurvival(others)).sentence);
   }
-  const [settings, data] = [configPath(leftFolder), server && path.join(server.data, leftFolder)];
+  const settings = configPath(leftFolder);
   if (existsSync(settings)) {
     const hasKept = existsSync(path.join(settings, path.basename(keyFileOf(role, instance))));
     say(`The settings ${hasKept ? 'and the secret key ' : ''}are kept in ${settings}.`);
   }
-  if (data !== undefined && existsSync(data)) {
+  const places = server === undefined ? [] : [server.data, ...(server.disks ?? [])];
+  const data = places
+    .map((place) => path.join(place, leftFolder))
+    .filter((each) => existsSync(each))
+    .join(', ');
+  if (data !== '') {
     say(`The data is kept in ${data}.${isForced === true ? '' : ' The cluster does not need it any more.'}`);
   }
   if (instance === undefined) say('The program stays installed, so this machine can join again.');

@@ -1,9 +1,11 @@
 import path from 'node:path';
 import { IDENTITY_FILE } from '../admin/old-release.ts';
+import { DISK_FILES } from '../daemon/disks/disk-marker.ts';
 import { isUnedited } from './file-texts.ts';
 import {
   configPath,
   DATA_DROP_IN,
+  diskDropInOf,
   keyFileOf,
   mountUnitOf,
   recordFile,
@@ -39,8 +41,9 @@ const stopOf = (machine: MachineView, unit: string): Step[] =>
 const SERVER_FILES = ['meta', 'block', '.probe', 'members.json', IDENTITY_FILE];
 
 /** The directory may be the mount point of a disk, so only its content can be moved. */
-function dataSteps(machine: MachineView, data: string, leftFolder: string): Step[] {
-  return SERVER_FILES.map((name) => path.join(data, name))
+function dataSteps(machine: MachineView, data: string, names: readonly string[], leftFolder: string): Step[] {
+  return names
+    .map((name) => path.join(data, name))
     .filter((file) => machine.entry(file) !== undefined)
     .map((file) => ({ kind: 'move', path: file, folder: path.join(data, leftFolder) }));
 }
@@ -71,11 +74,15 @@ export function planLeave(machine: MachineView, leaving: Leaving): Step[] {
     steps.push(recordStep({ ...record, state: 'left' }));
   }
   if (waitsForStop(machine, leaving)) return steps;
+  const disks = server?.disks ?? [];
   if (server !== undefined) {
-    steps.push(...stopOf(machine, SERVER_UNIT), ...dataSteps(machine, server.data, leftFolder));
+    steps.push(...stopOf(machine, SERVER_UNIT), ...dataSteps(machine, server.data, SERVER_FILES, leftFolder));
+    steps.push(...disks.flatMap((disk) => dataSteps(machine, disk, DISK_FILES, leftFolder)));
   }
-  const dropIn = instance === undefined ? machine.entry(DATA_DROP_IN) : undefined;
-  if (dropIn?.kind === 'file' && isUnedited(dropIn.text)) steps.push(remove(DATA_DROP_IN));
+  for (const file of instance === undefined ? [DATA_DROP_IN, ...disks.map(diskDropInOf)] : []) {
+    const dropIn = machine.entry(file);
+    if (dropIn?.kind === 'file' && isUnedited(dropIn.text)) steps.push(remove(file));
+  }
   const settings = [...mounts.map(({ file }) => file), ...(instance === undefined ? [serverFile()] : [])];
   // A key that the cluster still honours may be the last way to its files.
   const key = [keyFileOf(role, instance)]

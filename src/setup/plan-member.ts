@@ -1,8 +1,9 @@
 import { CliError } from '../text/cli-error.ts';
-import { dataDropInText, leaveCommand, mountText, serverText } from './file-texts.ts';
+import { dataDropInText, diskDropInText, leaveCommand, mountText, serverText } from './file-texts.ts';
 import {
   DATA_DROP_IN,
   DEFAULT_SERVER_DATA,
+  diskDropInOf,
   keyFileOf,
   mountFile,
   mountUnitOf,
@@ -44,6 +45,14 @@ export function planDataDropIn(machine: MachineView, data: string): Plan {
   if (!machine.hasSystemd || data === DEFAULT_SERVER_DATA) return steps();
   const disk = machine.diskOf(data);
   return planUnitFile(machine, DATA_DROP_IN, dataDropInText(data, SYSTEM_DISKS.includes(disk) ? data : disk));
+}
+
+/** The same for a further disk, which must be mounted now. */
+export function planDiskDropIn(machine: MachineView, directory: string): Plan {
+  if (!machine.hasSystemd) return steps();
+  const disk = machine.diskOf(directory);
+  const text = diskDropInText(disk, SYSTEM_DISKS.includes(disk) ? directory : disk);
+  return planUnitFile(machine, diskDropInOf(directory), text);
 }
 
 /** What needs no key. It comes before the invitation is used, since any step can fail. */

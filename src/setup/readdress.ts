@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { readMachineFiles } from '../admin/discovery/machine-clusters.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
@@ -12,7 +12,7 @@ import { furtherInstances } from './further-directory.ts';
 import { configPath, mountUnitOf, recordFile, SERVER_UNIT, serverFile } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { mountPointState } from './services.ts';
-import { directoryIn } from './settings.ts';
+import { directoryIn, editStep } from './settings.ts';
 import type { Step } from './steps.ts';
 
 /** A file with addresses, and the service that reads it. */
@@ -49,10 +49,7 @@ async function plan(machine: MachineView, changes: AddressChanges): Promise<Step
     if (!hasNewAddress(text, changes)) continue;
     isConcerned = true;
     if (unit !== undefined && machine.isActive(unit)) services.push(await renewalOf(file, unit));
-    if (text === old) continue;
-    const { mode, uid, gid } = statSync(file);
-    const kept = { mode: mode & 0o777, owner: { uid, gid }, isSecret: (mode & 0o004) === 0 };
-    files.push({ kind: 'file', path: realpathSync(file), text, replaces: true, ...kept });
+    if (text !== old) files.push(editStep(file, text));
   }
   return isConcerned ? [...files, ...services] : undefined;
 }

@@ -31,6 +31,8 @@ const schema = z.object({
       roles: z.array(z.string()).readonly(),
       rejoin: z.boolean(),
       replicas: z.number().optional(),
+      /** For `leave`: the directories of its further disks. */
+      disks: z.array(z.string()).readonly().optional(),
     })
     .optional(),
   mount: z.string().optional(),

@@ -38,7 +38,7 @@ const propertyOf = (unit: string, name: string): string =>
   outputOf('systemctl', 'show', '--value', `--property=${name}`, unit);
 
 /** Throws CliError with the end of the log once the unit has failed, or the time is over. */
-async function untilWorking(
+export async function untilWorking(
   machine: MachineView,
   unit: string,
   works: () => Promise<boolean>,

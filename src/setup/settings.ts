@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { readMachineFiles } from '../admin/discovery/machine-clusters.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
@@ -6,6 +6,7 @@ import { CliError } from '../text/cli-error.ts';
 import { flagText } from '../text/config-file.ts';
 import { parseYamlFile } from '../text/yaml-file.ts';
 import { serverFile } from './layout.ts';
+import type { FileStep } from './steps.ts';
 
 /** What the files of this machine say now. A person may have written or changed them. */
 
@@ -37,4 +38,11 @@ export function directoryIn(file: string): string | undefined {
   const text = ifReadable(() => readFileSync(file, 'utf8')) ?? '';
   const [, quote, value] = [...text.matchAll(/^\s*DIRECTORY\s*=[ \t]*(["']?)(.+?)\1[ \t]*$/gm)].at(-1) ?? [];
   return quote === "'" ? value : value?.replaceAll(quote === '' ? /\\(.)/g : /\\(["\\$`])/g, '$1');
+}
+
+/** Gives a file of settings another text. Its owner and its mode stay. */
+export function editStep(file: string, text: string): FileStep {
+  const { mode, uid, gid } = statSync(file);
+  const kept = { mode: mode & 0o777, owner: { uid, gid }, isSecret: (mode & 0o004) === 0 };
+  return { kind: 'file', path: realpathSync(file), text, replaces: true, ...kept };
 }

@@ -29,10 +29,12 @@ export type Step =
   | { readonly kind: 'link'; readonly path: string; readonly target: string }
   | { readonly kind: 'user' }
   | { readonly kind: 'folder'; readonly path: string; readonly isForService?: boolean }
-  | { readonly kind: 'guard' | 'unguard' | 'remove' | 'remount'; readonly path: string }
+  | { readonly kind: 'guard' | 'unguard' | 'remove' | 'remount' | 'own'; readonly path: string }
+  | { readonly kind: 'mark'; readonly path: string; readonly virtualNodes: number | undefined }
   | { readonly kind: 'unmount'; readonly path: string; readonly force: boolean }
   | { readonly kind: 'move'; readonly path: string; readonly folder: string }
-  | { readonly kind: 'start' | 'stop' | 'restart' | 'refresh'; readonly unit: string }
+  | { readonly kind: 'start' | 'stop' | 'refresh'; readonly unit: string }
+  | { readonly kind: 'restart'; readonly unit: string; readonly waits?: boolean }
   | { readonly kind: 'reload' }
   | { readonly kind: 'cluster'; readonly task: ClusterTask; readonly name: string };
 
@@ -61,6 +63,10 @@ function phraseOf(step: Step): Phrase {
       return step.isForService === true
         ? ['prepare', 'prepared', `${step.path} for the user ${SERVICE_USER}`]
         : ['make', 'made', `the directory ${step.path}`];
+    case 'own':
+      return ['give', 'gave', `${step.path} to the user ${SERVICE_USER}`];
+    case 'mark':
+      return ['mark', 'marked', `${step.path} as a disk`];
     case 'guard':
       return ['protect', 'protected', `${step.path} from writes while it is not mounted`];
     case 'unguard':
@@ -78,7 +84,7 @@ function phraseOf(step: Step): Phrase {
     case 'stop':
       return ['disable and stop', 'disabled and stopped', step.unit];
     case 'restart':
-      return ['restart', 'began to restart', step.unit];
+      return ['restart', step.waits === true ? 'restarted' : 'began to restart', step.unit];
     case 'refresh':
       return ['reload', 'reloaded', step.unit];
     case 'reload':

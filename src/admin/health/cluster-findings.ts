@@ -43,12 +43,14 @@ export function clusterFindings(
   ];
 }
 
-export function serverFinding({ id, address, health, detail }: ServerReport): Finding {
+export function serverFinding({ id, address, health, detail, diskOf }: ServerReport): Finding {
   if (health === 'ok') return ok(`${id} at ${address} works`);
   if (health === 'down') {
     return failure(
       `${address === '' ? id : `${id} at ${address}`} does not answer`,
-      'start it, or check the network, its address and its port',
+      diskOf === undefined
+        ? 'start it, or check the network, its address and its port'
+        : `it is a disk of ${diskOf}: check that server, the disk, its mount and its port`,
     );
   }
   return warning(`${id} at ${address} is ${health}: ${detail}`, 'see its log');

@@ -2,6 +2,7 @@ import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
+import { serverOfDisk } from './disks.ts';
 import { type Fault, faultFinding, faultsOf, frameRisks, metadataFaults, withFaults } from './faults.ts';
 import { about, type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
@@ -74,7 +75,7 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     a.id.localeCompare(b.id, 'en', { numeric: true }),
   );
   const faults = [...faultsOf(lead?.report.findings?.findings ?? []), ...reports.flatMap(metadataFaults)];
-  const servers = reports.map((server) => withFaults(server, faults));
+  const servers = withDisks(reports, lead).map((server) => withFaults(server, faults));
   const unusedAddresses = answers
     .filter(
       ({ report }) => report.health === 'down' && meant.some(({ address }) => address === report.address),
@@ -105,6 +106,18 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   ];
   const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
   return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
+}
+
+/** Only the registry has the domain of a node that is down. */
+function withDisks(reports: readonly ServerReport[], lead: Answer | undefined): ServerReport[] {
+  const domains = new Map(lead?.registry?.nodes.map(({ id, domain }) => [id, domain]));
+  return reports.map((report) => {
+    const { id, address, raft, ring } = report;
+    const isMember = raft !== null || lead?.members?.some((member) => member.id === id) === true;
+    const domain = ring === null ? domains.get(id) : ring.domain;
+    const diskOf = isMember ? undefined : serverOfDisk({ id, address, domain }, reports);
+    return diskOf === undefined ? report : { ...report, diskOf };
+  });
 }
 
 function follows({ report }: Answer, leader: Answer): boolean {

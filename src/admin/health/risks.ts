@@ -1,4 +1,5 @@
 import { numbered } from '../../text/output.ts';
+import { countServers } from './disks.ts';
 import type { Fault } from './faults.ts';
 import { about, type Finding, warning } from './finding.ts';
 import { mirrorRisks } from './mirror-report.ts';
@@ -108,7 +109,8 @@ function nodeRisks(seen: Seen): readonly Finding[] {
   const copies = numbered(replicas, 'copy', 'copies');
   const asked = servers.some(({ choices }) => choices?.replicas !== undefined);
   const shrunk = active.length < registry.nodes.length;
-  if (active.length === 0 || (active.length < replicas && (asked || shrunk || servers.length > 2))) {
+  const expectsAll = asked || shrunk || countServers(servers).all > 2;
+  if (active.length === 0 || (active.length < replicas && expectsAll)) {
     return [
       ...risks,
       warning(
@@ -118,7 +120,10 @@ function nodeRisks(seen: Seen): readonly Finding[] {
     ];
   }
   const domains = new Set(active.map(({ id, domain }) => domain ?? `\n${id}`)).size;
-  if (domains >= Math.min(replicas, active.length)) return risks;
+  // A further disk makes a cluster of one or two servers no weaker.
+  const disks = expectsAll ? [] : servers.filter(({ diskOf }) => diskOf !== undefined);
+  const places = new Set(active.map(({ id }) => disks.find((disk) => disk.id === id)?.diskOf ?? id)).size;
+  if (domains >= Math.min(replicas, places)) return risks;
   const what = `${numbered(domains, 'failure domain')} for ${copies}: some copies of a block share a domain`;
   return [...risks, warning(what, 'add a block node in another --domain')];
 }

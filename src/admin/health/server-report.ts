@@ -36,6 +36,8 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly roles: readonly string[];
   readonly health: string;
   readonly detail: string;
+  /** Only for the block node of a disk: the server that runs it. */
+  readonly diskOf?: string;
   /** The highest cluster level that the server knows. Absent if it is down. */
   readonly levelMax?: number;
   /** As this server has applied it. Absent without metadata. */

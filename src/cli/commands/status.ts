@@ -4,6 +4,7 @@ import { type ReportWithSpace, withFreeSpace } from '../../admin/free-space.ts';
 import { scheduledBackupNotes } from '../../admin/health/backup-report.ts';
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
+import { healthyText } from '../../admin/health/disks.ts';
 import { lineOf } from '../../admin/health/finding.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { jobLines } from '../../admin/health/job-lines.ts';
@@ -54,12 +55,11 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
 
 export function statusText(report: ReportWithSpace): string {
   const { health, leader, servers, risks } = report;
-  const healthy = servers.filter((server) => server.health === 'ok').length;
   const lines = [
     ...serverLines(servers),
     ...notesOn(report),
     ...risks.map((risk) => `risk: ${lineOf(risk)}`),
-    `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}`,
+    `${health}: ${healthyText(servers)}, leader ${leader ?? 'none'}`,
   ];
   return `${lines.flatMap((line) => wrap(printable(line), STATUS_COLUMNS)).join('\n')}\n`;
 }
@@ -67,6 +67,13 @@ export function statusText(report: ReportWithSpace): string {
 /** A table would show these servers as down, although they run. */
 export const refusesAll = (servers: readonly ServerReport[]): boolean =>
   servers.every(({ health }) => health === 'down') && servers.some(({ detail }) => isRejection(detail));
+
+function diskNotes(servers: readonly ServerReport[]): string[] {
+  return [...new Set(servers.flatMap(({ diskOf }) => diskOf ?? []))].map((server) => {
+    const disks = servers.filter(({ diskOf }) => diskOf === server).map(({ id }) => id);
+    return `${disks.join(', ')} ${disks.length === 1 ? 'is a disk' : 'are disks'} of ${server}`;
+  });
+}
 
 /** Totals of the tree, from the server that has applied most. */
 function contentNotes(servers: readonly ServerReport[]): string[] {
@@ -115,6 +122,7 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
 function notesOn(report: ReportWithSpace): string[] {
   const { servers, unusedAddresses, freeBytes } = report;
   return [
+    ...diskNotes(servers),
     ...contentNotes(servers),
     ...(freeBytes === null ? [] : [`${formatBytes(freeBytes)} are free for files, as df shows`]),
     ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),

@@ -5,6 +5,7 @@ import { addSettings, settingsOf } from '../../text/settings.ts';
 import { stopSignal } from '../../text/until-signal.ts';
 import { integer } from '../../text/values.ts';
 import { type Flags, json, lazily } from './common.ts';
+import { dryRun } from './guards.ts';
 
 const SERVER_HELP = `
 Every setting is also a key of the config file, such as cluster-id. Flags win over
@@ -38,9 +39,12 @@ export function addServer(root: Command, version: string): void {
 }
 
 const DISK_HELP = `
-A server uses only marked directories, so a disk that is not mounted never fills the root file system.
-Example:
+It marks each directory, gives it to the service, adds it to /etc/ringfs/server.yaml, and restarts
+the server. That needs root. Repeat it after an interruption. A server uses only marked directories,
+so a disk that is not mounted never fills the root file system.
   ringfs disk add /mnt/d1 /mnt/d2
+
+Where the server is no service, it only marks them, and you name them yourself:
   ringfs server --id s1 ... --disk /mnt/d1 --disk /mnt/d2`;
 
 export function addDisk(root: Command) {
@@ -48,14 +52,19 @@ export function addDisk(root: Command) {
     .command('disk')
     .description('disks of a server with several: add')
     .command('add')
-    .description('mark empty directories as disks for: ringfs server --disk')
+    .description('let the server of this machine store blocks on further disks')
     .argument('<dir...>', 'mount point of a disk, or a directory on it')
     .option(
       '--virtual-nodes <n>',
       'its share of the blocks (default: one for each 128 GiB, at least 16)',
       integer(1, VIRTUAL_NODES_MAX),
     )
-    .option('--force', 'even on the root file system')
+    .option(
+      '--force',
+      'even on a file system that the server or the system uses, or if the restart pauses the cluster',
+    )
+    .option('--mark-only', 'change no setting, and restart nothing')
+    .addOption(dryRun())
     .addOption(json())
     .addHelpText('after', DISK_HELP);
   add.action(lazily(() => import('../commands/disk.ts'), 'runDiskAdd'));

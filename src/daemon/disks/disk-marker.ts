@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs';
 import { open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import path from 'node:path';
 import * as z from 'zod';
 import { toHex } from '../../base/bytes.ts';
+import { isLeftFolder } from '../../base/left-folder.ts';
 import { GIB, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import { draftOf, writeStateFile } from '../../io/os/state-file.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
@@ -15,6 +17,9 @@ import { refuseVersion } from '../../text/json-file.ts';
 
 const MARKER = 'ringfs-disk.json';
 const PROBE = '.probe';
+const NODE = 'node';
+/** All that RingFS keeps in the directory of a disk. */
+export const DISK_FILES: readonly string[] = [NODE, PROBE, MARKER];
 const FORMAT = 1;
 /**
  * A disk gets blocks in proportion to its virtual nodes. With fewer, its share would be a matter of
@@ -32,7 +37,9 @@ const schema = z.object({
 export type DiskMarker = z.infer<typeof schema>;
 
 /** The data directory of the block node of a disk. */
-export const dataOnDisk = (disk: string): string => path.join(disk, 'node');
+export const dataOnDisk = (disk: string): string => path.join(disk, NODE);
+
+export const isMarked = (disk: string): boolean => existsSync(path.join(disk, MARKER));
 
 /** Throws CliError. */
 export async function readMarker(disk: string): Promise<DiskMarker> {
@@ -79,20 +86,24 @@ export interface NewDisk {
   readonly force?: boolean | undefined;
 }
 
-/**
- * Marks an empty directory. Marking it again changes nothing. Throws CliError, and errors of the
- * disk.
- */
-export async function markDisk(disk: string, { virtualNodes, force }: NewDisk): Promise<DiskMarker> {
+/** Throws CliError, or an error of the disk, unless the directory is marked or may be. */
+export async function checkDisk(disk: string, { force }: NewDisk): Promise<void> {
   const names = await readdir(disk);
-  if (names.includes(MARKER)) return await readMarker(disk);
+  if (names.includes(MARKER)) return void (await readMarker(disk));
   if (force !== true && (await stat(disk)).dev === (await stat('/')).dev) {
     throw new CliError(`${disk} is on the root file system`, 'mount the disk first; or use --force');
   }
-  const other = names.find((name) => name !== 'lost+found' && name !== draftOf(MARKER));
+  const other = names.find(
+    (name) => name !== 'lost+found' && name !== draftOf(MARKER) && !isLeftFolder(name),
+  );
   if (other !== undefined) {
     throw new CliError(`${disk} is not empty: it has ${other}`, 'name an empty directory on that disk');
   }
+}
+
+/** Call `checkDisk` first. Marking again changes nothing. Throws errors of the disk. */
+export async function markDisk(disk: string, { virtualNodes }: NewDisk): Promise<void> {
+  if (isMarked(disk)) return;
   const { blocks, bsize } = await statfs(disk);
   const bySize = Math.min(
     Math.max(Math.round((blocks * bsize) / BYTES_PER_VIRTUAL_NODE), VIRTUAL_NODES_MIN),
@@ -104,5 +115,4 @@ export async function markDisk(disk: string, { virtualNodes, force }: NewDisk): 
     virtualNodes: virtualNodes ?? bySize,
   } as const;
   await writeStateFile(path.join(disk, MARKER), `${JSON.stringify(marker, null, 2)}\n`);
-  return marker;
 }

@@ -47,6 +47,7 @@ case $verb in
   enable) mkdir -p "${wanted%/*}" && touch "$wanted" && start ;;
   disable) rm -f "$wanted" && stop ;;
   start | stop) $verb ;;
+  restart) stop && start ;;
   is-enabled) [ -f "$wanted" ] && echo enabled ;;
   is-active) if grep -qsF " $unit " $state/jobs; then echo deactivating; else runs && echo active; fi ;;
   is-system-running) echo running ;;

@@ -1,6 +1,7 @@
 import { styleText } from 'node:util';
 import type { ReportWithSpace } from '../../../admin/free-space.ts';
 import type { ClusterReport } from '../../../admin/health/cluster-report.ts';
+import { healthyText } from '../../../admin/health/disks.ts';
 import { type Fault, faultFinding } from '../../../admin/health/faults.ts';
 import { lineOf } from '../../../admin/health/finding.ts';
 import { entriesBehind, type Load, loadBetween, type Rate, type Sample } from '../../../admin/health/load.ts';
@@ -43,9 +44,8 @@ export function frame(
     colors ? styleText(color, text, { validateStream: false }) : text;
   const { health, leader, servers, faults, freeBytes } = now.report;
   const free = typeof freeBytes === 'number' ? `, ${formatBytes(freeBytes)} free for files` : '';
-  const healthy = servers.filter((server) => server.health === 'ok').length;
   const color = health === 'ok' ? 'green' : health === 'degraded' ? 'yellow' : 'red';
-  const title = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}${free}`;
+  const title = `${health}: ${healthyText(servers)}, leader ${leader ?? 'none'}${free}`;
   const load = loadBetween(before, now);
   const sections = [
     metadataTable(now.report, load),

@@ -26,7 +26,7 @@ import { drawRing } from './ring.js';
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
  *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[],
  *   mirror?: import('./cluster-mirror.js').Mirror, metadataRepair?: { state: string },
- *   content?: { fileBytes: number }, cluster?: { level: number },
+ *   content?: { fileBytes: number }, cluster?: { level: number }, diskOf?: string,
  *   findings?: { seenByClients: { id: string, delayMs?: number }[] }
  * }} Server
  * @typedef {{ server: string, part: string, kind: string, actions: string[] }} Fault
@@ -148,11 +148,13 @@ function blockNodes({ report: { servers }, absentPositions }) {
 function showSummary(report) {
   const { health, leader, servers, mayFail, lackingCopies, freeBytes } = report;
   const storedBytes = servers.reduce((total, { ring }) => total + (ring?.storedBytes ?? 0), 0);
-  const healthy = servers.filter((server) => server.health === 'ok').length;
+  // A disk is a part of its server.
+  const count = (some = servers) => new Set(some.map(({ id, diskOf }) => diskOf ?? id)).size;
+  const healthy = count() - count(servers.filter((server) => server.health !== 'ok'));
   const { content, cluster } = servers.find(({ id }) => id === leader) ?? {};
   showTiles('summary', [
     ['Health', mark(health)],
-    ['Healthy servers', `${healthy} of ${servers.length}`],
+    ['Healthy servers', `${healthy} of ${count()}`],
     ['Used by files', content === undefined ? 'unknown' : bytes(content.fileBytes)],
     ['Free for files', typeof freeBytes === 'number' ? bytes(freeBytes) : 'unknown', ...note('as df shows')],
     ['Lacking copies', lackingOf(lackingCopies)],
