@@ -1,18 +1,25 @@
-import { existsSync, lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readFileSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { ringfsMountOf } from '../../mount/local-mounts.ts';
 import { useAdministratorKeys } from '../admin/discovery/keys.ts';
-import { clusterReport } from '../admin/health/cluster-report.ts';
+import { type ClusterReport, clusterReport } from '../admin/health/cluster-report.ts';
 import { askServers } from '../admin/server-statuses.ts';
 import { isAddress, isServerId } from '../base/address.ts';
 import { defined } from '../base/assert.ts';
 import { isWithin } from '../base/is-within.ts';
-import { DISK_FILES, dataOnDisk, isMarked, type NewDisk } from '../daemon/disks/disk-marker.ts';
+import {
+  DISK_FILES,
+  dataOnDisk,
+  isMarked,
+  MARKER,
+  type NewDisk,
+  virtualNodesFor,
+} from '../daemon/disks/disk-marker.ts';
 import { addressOfDisk } from '../daemon/disks/disk-node.ts';
 import { lacksIdentity, storedIdentity } from '../daemon/server/identity.ts';
 import { configDirectory, DEFAULT_CONFIG_DIRECTORY } from '../io/os/config-directory.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
-import type { DryRunFlags } from '../text/output.ts';
+import { type DryRunFlags, formatBytes } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { requireReach, whileListening } from './checks.ts';
 import { disksIn, listIn, withDisks } from './disk-settings.ts';
@@ -79,14 +86,38 @@ function checkCluster(disk: string, data: string): void {
 }
 
 /** Throws CliError if the cluster would lose its majority while this server restarts. */
-async function checkRestart({ name, servers }: OwnServer): Promise<void> {
-  const report = await clusterReport(servers.map((address) => ({ id: address, address, mayBeStale: true })));
+function checkRestart(report: ClusterReport, name: string): void {
   const voters = report.servers.find(({ id }) => id === report.leader)?.raft?.voters ?? [];
   // With fewer voters, each restart is a pause.
   if (voters.length < 3 || !voters.includes(name) || report.mayFail > 0) return;
   throw new CliError(
     `${name} must restart for a new disk, and the cluster cannot spare a voter now`,
     'first bring the other servers back, see: ringfs status; or use --force, and the cluster pauses',
+  );
+}
+
+/** A full node refuses the writes that belong on it, so a disk can also take room away. */
+function warnOfRoom(
+  { servers, registry }: ClusterReport,
+  name: string,
+  disk: string,
+  flags: DiskFlags,
+): void {
+  const { blocks, bsize } = statfsSync(disk);
+  const bytes = blocks * bsize;
+  const nodes = registry?.nodes.filter(({ mode }) => mode === 'active').length ?? 0;
+  if (nodes < (registry?.replicas ?? 0)) {
+    warn(
+      `the cluster has fewer block nodes than copies, so ${disk} takes a further copy of each block\n  it adds no room, and the smallest node limits the cluster; this one has ${formatBytes(bytes)}`,
+    );
+    return;
+  }
+  const own = servers.find(({ id }) => id === name)?.ring;
+  if (own == null || own.capacityBytes === 0) return;
+  const fair = Math.ceil((own.positions.length * bytes) / own.capacityBytes);
+  if ((flags.virtualNodes ?? virtualNodesFor(bytes)) <= 2 * fair) return;
+  warn(
+    `${disk} will be full long before the first disk of ${name}, and then limits the cluster\n  a share that fits its size is: --virtual-nodes ${fair}`,
   );
 }
 
@@ -109,6 +140,7 @@ function planDisk(machine: MachineView, disk: string, { virtualNodes }: DiskFlag
         .filter(isForeign)
         .map((file) => ({ kind: 'own', path: file }) as const),
       !isMarked(disk) && { kind: 'mark', path: disk, virtualNodes },
+      !isMarked(disk) && { kind: 'own', path: path.join(disk, MARKER) },
     ),
     planDiskDropIn(machine, disk),
     { steps: [], notes: isPlanned ? [] : [note] },
@@ -165,7 +197,11 @@ export async function addDisks(
   const allServe = async (): Promise<boolean> => (await Promise.all(added.map(isInRing))).every(Boolean);
   const isDone = settings.steps.length === 0 && (await allServe());
   const restarts = !isDone && machine.isActive(SERVER_UNIT);
-  if (restarts && flags.force !== true) await checkRestart(own);
+  const report = await clusterReport(
+    own.servers.map((address) => ({ id: address, address, mayBeStale: true })),
+  );
+  if (restarts && flags.force !== true) checkRestart(report, own.name);
+  for (const disk of directories.filter((each) => !isMarked(each))) warnOfRoom(report, own.name, disk, flags);
   // The settings come last, so a server that starts meanwhile finds each of its disks ready.
   const plan = together(...directories.map((disk) => planDisk(machine, disk, flags)), settings);
   for (const note of plan.notes) warn(note);

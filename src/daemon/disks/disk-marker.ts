@@ -15,7 +15,7 @@ import { refuseVersion } from '../../text/json-file.ts';
  * none.
  */
 
-const MARKER = 'ringfs-disk.json';
+export const MARKER = 'ringfs-disk.json';
 const PROBE = '.probe';
 const NODE = 'node';
 /** All that RingFS keeps in the directory of a disk. */
@@ -80,6 +80,9 @@ export async function tryDisk(disk: string): Promise<DiskMarker> {
   return marker;
 }
 
+export const virtualNodesFor = (diskBytes: number): number =>
+  Math.min(Math.max(Math.round(diskBytes / BYTES_PER_VIRTUAL_NODE), VIRTUAL_NODES_MIN), VIRTUAL_NODES_MAX);
+
 export interface NewDisk {
   readonly virtualNodes?: number | undefined;
   /** Even on the root file system. */
@@ -105,14 +108,10 @@ export async function checkDisk(disk: string, { force }: NewDisk): Promise<void>
 export async function markDisk(disk: string, { virtualNodes }: NewDisk): Promise<void> {
   if (isMarked(disk)) return;
   const { blocks, bsize } = await statfs(disk);
-  const bySize = Math.min(
-    Math.max(Math.round((blocks * bsize) / BYTES_PER_VIRTUAL_NODE), VIRTUAL_NODES_MIN),
-    VIRTUAL_NODES_MAX,
-  );
   const marker = {
     format: FORMAT,
     name: toHex(systemRandom.bytes(3)),
-    virtualNodes: virtualNodes ?? bySize,
+    virtualNodes: virtualNodes ?? virtualNodesFor(blocks * bsize),
   } as const;
   await writeStateFile(path.join(disk, MARKER), `${JSON.stringify(marker, null, 2)}\n`);
 }
