@@ -308,4 +308,38 @@ describe('a cluster that knows its people', () => {
     site.file('alice.key', await site.ok('client', 'key', 'alice'));
     await fails(/only root gives files away/, 'chown', '0', '/paper', ...site.flags('alice.key'));
   });
+
+  it('removes a person with all her names, links and invitations, and says where her files are', async () => {
+    const token = await site.token('home', 'zoe', '--owner', '1700:1700');
+    await tree.write('/home/zoe/thesis', 'abc');
+    await tree.write('/work/a/b/data', 'abcde', { parents: true });
+    await tree.setAttributes('/work/a/b/data', { uid: 1700 });
+    await site.done('/v1/links/home/zoe/thesis', { method: 'POST', token });
+    for (const name of ['second', 'third']) await site.ok('client', 'add', name, '--squash', '1700:20');
+    await site.ok('client', 'add', 'zoe-laptop', '--machine');
+    const invitation = readInvitation(await site.ok('invite', 'client', '--squash', '1700:1700'));
+    assert.match((await site.run('client', 'revoke', 'third')).stderr, /keep their access: second, zoe\n/);
+    await refuses(/is no person/, 'client', 'revoke', 'zoe-laptop', '--person');
+    await refuses(/no single person/, 'client', 'revoke', '0', '--person');
+    const revoke = ['client', 'revoke', 'zoe', '--person'];
+    assert.match(await site.ok(...revoke, '--dry-run'), /^would revoke second.*rm -r \/\/home\/zoe\n/s);
+    assert.deepEqual(JSON.parse(await site.ok(...revoke, '--json')), {
+      uid: 1700,
+      revoked: [
+        { name: 'second', credentials: ['key'], links: 0 },
+        { name: 'zoe', credentials: ['web'], links: 1 },
+      ],
+      invitations: [invitation.id],
+      suspects: ['zoe-laptop'],
+      files: {
+        ...{ bytes: 5, files: 2, hasQuota: false, isComplete: true },
+        homes: [{ path: '/home/zoe', bytes: 3, files: 1 }],
+        elsewhere: [{ path: '/work/a', bytes: 5, files: 1 }],
+      },
+    });
+    await site.answers(401, '/v1/login', { token });
+    await assert.rejects(redeem(invitation, { name: 'x', claim: newClaim() }, PATIENCE_MS), /revoked/);
+    assert.match(await site.ok('client', 'revoke', '1700', '--person'), /^no name acts as the uid 1700/);
+    assert.equal(await site.ok('find', '/work', '--user', '1700'), '/work/a/b/data\n');
+  });
 });

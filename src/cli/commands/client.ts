@@ -10,6 +10,7 @@ import {
 } from '../../admin/clients/credentials.ts';
 import { grantFor, hasPermissions } from '../../admin/clients/grant.ts';
 import { type HomeFlags, provideHome } from '../../admin/clients/home.ts';
+import { namesakesOf } from '../../admin/clients/person.ts';
 import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
 import { changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
@@ -50,13 +51,20 @@ export async function runClientSet(name: string, flags: SetFlags): Promise<void>
 
 export async function runClientRevoke(name: string, flags: RevokeFlags): Promise<void> {
   if (flags.only !== undefined) return await revokeOne(name, flags.only, flags);
-  if (flags.dryRun === true) {
-    const own = (await change(flags, undefined, name)).filter(({ rights }) => rights?.name === name);
-    if (own.length === 0) throw new CliError(`there is no client ${name}`, 'see: ringfs client list');
-    return print(flags, own, `would revoke ${name}`);
-  }
-  const clients = await change(flags, { $case: 'revoke', value: name });
-  print(flags, clients, `${name} is revoked`);
+  if (flags.person === true) return await (await import('./revoke-person.ts')).revokePerson(name, flags);
+  const own = named(await change(flags, undefined, name), name);
+  if (own === undefined) throw new CliError(`there is no client ${name}`, 'see: ringfs client list');
+  const clients = await change(flags, flags.dryRun === true ? undefined : { $case: 'revoke', value: name });
+  if (flags.dryRun === true) print(flags, [own], `would revoke ${name}`);
+  else print(flags, clients, `${name} is revoked`);
+  const others = namesakesOf(
+    own.rights,
+    clients.flatMap(({ rights }) => rights ?? []),
+  );
+  if (others.length === 0) return;
+  warn(
+    `these names act as the same user, and keep their access: ${others.join(', ')}\n  to end all of them, run: ringfs client revoke ${others[0]} --person`,
+  );
 }
 
 async function revokeOne(name: string, label: string, flags: ClusterFlags): Promise<void> {

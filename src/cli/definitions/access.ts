@@ -25,6 +25,10 @@ her permissions in the whole tree. After an interruption, the same command goes 
 another user.
   ringfs client home alice --owner 1001:1001 --quota 50G > alice.token`;
 
+const REVOKE_HELP = `
+With --person, the name may also be her account or her uid. No file is changed.
+  ringfs client revoke alice --person --dry-run`;
+
 const LINK_HELP = `
 People make links on the web page. A link lets everybody who has it read one file or folder, until it expires.`;
 const USES_MAX = 1_000;
@@ -137,6 +141,14 @@ export function addClient(root: Command) {
     .description('disconnect a client, and refuse all its keys, tokens and links')
     .argument('<name>', 'client', parseServerId)
     .option('--only <label>', 'end only this key or token, with its links', parseServerId)
+    .addOption(
+      new Option(
+        '--person',
+        'end all names and invitations with her uid, and show where her files are',
+      ).conflicts('only'),
+    )
+    .option('-y, --yes', 'with --person, do not ask at a terminal')
+    .addHelpText('after', REVOKE_HELP)
     .addOption(dryRun());
   revoke.action(lazily(() => import('../commands/client.ts'), 'runClientRevoke'));
   return { adding, set, key, resume, revoke };

@@ -205,6 +205,7 @@ function addSearching(root: Command) {
     .option('--newer <path>', 'modified after this file of the tree')
     .option('--mtime <days>', 'modified -n less than, +n more than n days ago', parseAge)
     .option('--mmin <minutes>', 'the same in minutes', parseAge)
+    .option('--user <user>', 'owned by this user, as a name or a number')
     .option('--empty', 'empty files and directories')
     .option('--maxdepth <n>', 'levels below the path', integer(0, DEPTH_MAX))
     .option('--print0', 'end each path with a zero byte, for xargs -0')

@@ -1,4 +1,5 @@
 import picomatch from 'picomatch';
+import { ownerId } from '../../../admin/owners.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
@@ -74,10 +75,12 @@ export function matcher(
   const { type, size, mtime, mmin } = tests;
   const name = tests.name === undefined ? undefined : pattern(tests.name, false);
   const iname = tests.iname === undefined ? undefined : pattern(tests.iname, true);
+  const uid = tests.user === undefined ? undefined : ownerId('passwd', tests.user);
   const age = (file: FileInfo, unitMs: number): number =>
     Math.floor((now.getTime() - file.modified.getTime()) / unitMs);
   return (file) =>
     (type?.includes(file.type) ?? true) &&
+    (uid === undefined || file.uid === uid) &&
     (name?.(file.name) ?? true) &&
     (iname?.(file.name) ?? true) &&
     (size?.(file.size) ?? true) &&
