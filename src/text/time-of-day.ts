@@ -37,3 +37,21 @@ const twoDigits = (number: number): string => String(number).padStart(2, '0');
 /** Such as `02:30 Europe/Berlin`. */
 export const timeOfDayText = ({ minute, zone }: TimeOfDay): string =>
   `${twoDigits(Math.floor(minute / 60))}:${twoDigits(minute % 60)} ${zone}`;
+
+export const WEEKDAYS: readonly string[] = [
+  'Monday',
+  'Tuesday',
+  'Wednesday',
+  'Thursday',
+  'Friday',
+  'Saturday',
+  'Sunday',
+];
+
+/** Returns the days since Monday. */
+export function parseWeekday(text: string): number {
+  const name = text.trim().toLowerCase();
+  const day = WEEKDAYS.findIndex((each) => name.length >= 3 && each.toLowerCase().startsWith(name));
+  if (day < 0) throw new InvalidArgumentError('Write a day of the week, such as sunday or sun.');
+  return day;
+}

@@ -1,10 +1,13 @@
 import { posix } from 'node:path';
+import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
 import { instantOfMs, utcText } from '../../base/instant.ts';
 import { GapsError } from '../../client/tree/restore/survey.ts';
 import { identityOfClient } from '../../core/access/person.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
+import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
+import type { Schedule } from '../../gen/ringfs/v1/namespace.ts';
 import { openSnapshots } from '../../library/history.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -17,6 +20,7 @@ import { treePathOf } from './files/path-argument.ts';
 import { NEEDS_KEY, PATHS } from './files/paths.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
+import { namesStart, startJson, startText, wantedStart } from './schedule-start.ts';
 
 const SEE_LIST = 'see: ringfs snapshot list';
 
@@ -56,20 +60,48 @@ export async function runCreate(
   });
 }
 
+function scheduleJson(schedule: Omit<Schedule, 'root'>): object {
+  const { name, path, everySeconds, keep } = schedule;
+  return { name, path, everySeconds, keep, ...startJson(schedule) };
+}
+
+const periodText = (schedule: Omit<Schedule, 'root'>): string =>
+  `${formatDuration(schedule.everySeconds * 1000)} ${startText(schedule)}`.trimEnd();
+
+/** Throws CliError. */
+async function startFor(
+  name: string,
+  { client }: Session,
+  { at, ...flags }: ScheduleFlags,
+): Promise<Schedule['start']> {
+  const { schedules } = await client.meta.snapshots.overview();
+  const start = wantedStart(
+    schedules.find((each) => each.name === name),
+    { ...flags, at },
+  );
+  // A leader of release 0.4 would ignore the start.
+  if (
+    start === undefined ||
+    knownLevel((await clientOf(flags).leaderStatus()).cluster) >= LEVEL.scheduleStarts
+  ) {
+    return start;
+  }
+  if (!namesStart({ ...flags, at })) return undefined;
+  throw new CliError(
+    `a time of day needs cluster level ${LEVEL.scheduleStarts}`,
+    'run: ringfs cluster upgrade',
+  );
+}
+
 export async function runList(flags: FileFlags): Promise<void> {
   await withSnapshots(flags, {}, async (_, { client, owner }) => {
     const { pastRows, heldBytes, ...lists } = await client.meta.snapshots.overview();
     const snapshots = oldestFirst(await openSnapshots(client, owner, lists.snapshots));
     // The path of a schedule may be closed to a person.
     const isPerson = client.rights !== undefined && identityOfClient(client.rights) !== undefined;
-    const schedules = (isPerson ? [] : lists.schedules).map(({ name, path, everySeconds, keep }) => ({
-      name,
-      path,
-      everySeconds,
-      keep,
-    }));
-    const periods = schedules.map((s) => [s.name, s.path, formatDuration(s.everySeconds * 1000), s.keep]);
-    report(flags, { snapshots, schedules, pastRows, heldBytes }, [
+    const schedules = isPerson ? [] : lists.schedules;
+    const periods = schedules.map((s) => [s.name, s.path, periodText(s), s.keep]);
+    report(flags, { snapshots, schedules: schedules.map(scheduleJson), pastRows, heldBytes }, [
       ...(snapshots.length > 0
         ? table(['snapshot', 'directory', 'taken', 'note'], snapshots.map(cellsOf))
         : []),
@@ -135,9 +167,12 @@ export async function runSchedule(directory: string, name: string, flags: Schedu
     EEXIST: `choose another name, or run: ringfs snapshot unschedule ${name}`,
     EACCES: NEEDS_KEY,
   };
-  await withSnapshots(flags, hints, async (_, session) => {
+  // For all other commands, `at` names a snapshot.
+  const { at: _at, ...ofCluster } = flags;
+  await withSnapshots(ofCluster, hints, async (_, session) => {
     const path = posix.resolve('/', await treePathOf(session, directory));
-    const schedule = { name, path, everySeconds: flags.every, keep: flags.keep };
+    const start = await startFor(name, session, flags);
+    const schedule = { name, path, everySeconds: flags.every, keep: flags.keep, start };
     const { snapshots } = session.client.meta;
     const own = oldestFirst(await snapshots.list()).filter(
       (each) => each.schedule === name && each.path === path,
@@ -147,10 +182,10 @@ export async function runSchedule(directory: string, name: string, flags: Schedu
       const going = own.slice(0, own.length - flags.keep + 1).map((each) => each.name);
       warn(`its next snapshot ${didOrWould(flags, 'deletes', 'delete')} these: ${going.join(', ')}`);
     }
-    const period = formatDuration(flags.every * 1000);
+    const period = periodText(schedule);
     report(
       flags,
-      { schedule },
+      { schedule: scheduleJson(schedule) },
       `${name} ${didOrWould(flags, 'takes', 'take')} a snapshot of ${schedule.path} every ${period}, and ${didOrWould(flags, 'keeps', 'keep')} ${flags.keep}`,
     );
   });

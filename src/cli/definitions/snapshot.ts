@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { SCHEDULE_SECONDS_MAX, SCHEDULE_SECONDS_MIN, SNAPSHOTS_MAX } from '../../core/namespace/limits.ts';
+import { parseMinute, parseWeekday, parseZone } from '../../text/time-of-day.ts';
 import { duration, integer } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
@@ -60,6 +61,9 @@ export function addSnapshot(root: Command) {
       duration(SCHEDULE_SECONDS_MIN, SCHEDULE_SECONDS_MAX),
     )
     .requiredOption('--keep <n>', 'number of snapshots', integer(1, SNAPSHOTS_MAX))
+    .option('--at <time>', 'time of day, such as 02:30, for a period of whole days', parseMinute)
+    .option('--zone <name>', 'of that time, such as Europe/Berlin (default: that of this machine)', parseZone)
+    .option('--on <day>', 'day of the week, for a period of whole weeks (default: monday)', parseWeekday)
     .addOption(dryRun());
   schedule.action(lazily(() => import('../commands/snapshot.ts'), 'runSchedule'));
   add('unschedule')

@@ -59,6 +59,8 @@ export const LEVEL = {
   reapedExtents: 7,
   /** The same level: the cluster keeps the settings of its alerts, backups and gateway. */
   settings: 7,
+  /** The same level: a schedule of snapshots has a time of day. */
+  scheduleStarts: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -234,6 +234,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
           path,
           everySeconds: between(SCHEDULE_SECONDS_MIN, SCHEDULE_SECONDS_MAX),
           keep: between(1, SNAPSHOTS_MAX),
+          start: optional(message({ minute: upTo(24 * 60 - 1), zone: textUpTo(64), weekday: upTo(6) })),
         }),
         removeSchedule: message({ name: snapshotName }),
         retention: message({ path, keepSeconds: optional(upTo(KEEP_SECONDS_MAX)), force: free }),

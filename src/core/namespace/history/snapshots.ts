@@ -7,7 +7,8 @@ import type {
   Schedule,
   Snapshot,
 } from '../../../gen/ringfs/v1/namespace.ts';
-import { inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
+import { CLUSTER_KEY, inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
+import { LEVEL, levelOf } from '../level.ts';
 import {
   SCHEDULE_NAME_LENGTH_MAX,
   SCHEDULES_MAX,
@@ -16,7 +17,7 @@ import {
 } from '../limits.ts';
 import { isUnfinished, mirrorOf, SHOWN_SNAPSHOT, UNFINISHED } from '../mirror/row.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR, SCHEDULE, SNAPSHOT } from '../rows.ts';
+import { ATTR, CLUSTER, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { changeHistory, historyOf } from './totals.ts';
 
@@ -88,7 +89,9 @@ export function setSchedule(rows: Rows, index: number, schedule: Schedule): Appl
   if (schedules > SCHEDULES_MAX) {
     return refused(index, 'ENOSPC', `a cluster has at most ${SCHEDULES_MAX} schedules`);
   }
-  rows.write(scheduleKey(name), SCHEDULE, schedule);
+  // A replica of release 0.4 drops the field that it does not know.
+  const drops = levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.scheduleStarts;
+  rows.write(scheduleKey(name), SCHEDULE, drops ? { ...schedule, start: undefined } : schedule);
   changeHistory(rows, index, { schedules });
   return done(index);
 }

@@ -800,6 +800,18 @@ export interface Schedule {
   everySeconds: number;
   /** snapshots */
   keep: number;
+  /** from level 7; absent: periods are counted from 1970 in UTC */
+  start?: ScheduleStart | undefined;
+}
+
+/** The beginning of each period of a schedule. Such a period has whole days. */
+export interface ScheduleStart {
+  /** since midnight */
+  minute: number;
+  /** a name of the IANA database */
+  zone: string;
+  /** periods are counted from so many days after Monday, 5 January 1970 */
+  weekday: number;
 }
 
 export interface RemoveSchedule {
@@ -6932,7 +6944,7 @@ export const DeleteSnapshot: MessageFns<DeleteSnapshot> = {
 };
 
 function createBaseSchedule(): Schedule {
-  return { name: "", root: 0, path: "", everySeconds: 0, keep: 0 };
+  return { name: "", root: 0, path: "", everySeconds: 0, keep: 0, start: undefined };
 }
 
 export const Schedule: MessageFns<Schedule> = {
@@ -6951,6 +6963,9 @@ export const Schedule: MessageFns<Schedule> = {
     }
     if (message.keep !== 0) {
       writer.uint32(40).uint32(message.keep);
+    }
+    if (message.start !== undefined) {
+      ScheduleStart.encode(message.start, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -7006,6 +7021,82 @@ export const Schedule: MessageFns<Schedule> = {
             }
 
             message.keep = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.start = ScheduleStart.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScheduleStart(): ScheduleStart {
+  return { minute: 0, zone: "", weekday: 0 };
+}
+
+export const ScheduleStart: MessageFns<ScheduleStart> = {
+  encode(message: ScheduleStart, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.minute !== 0) {
+      writer.uint32(8).uint32(message.minute);
+    }
+    if (message.zone !== "") {
+      writer.uint32(18).string(message.zone);
+    }
+    if (message.weekday !== 0) {
+      writer.uint32(24).uint32(message.weekday);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScheduleStart {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScheduleStart();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.minute = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.zone = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.weekday = reader.uint32();
             continue;
           }
         }

@@ -232,6 +232,19 @@ describe('a schedule', () => {
     assert.ok((await readHistory(fixture.replica.state)).snapshots >= 3);
   });
 
+  it('stores a time of day, and refuses one that it could not follow', () =>
+    inCluster(async (cluster, admin) => {
+      const start = { minute: 150, zone: 'Europe/Berlin', weekday: 0 };
+      const daily = { ...schedule, path: '/', everySeconds: 86_400, start };
+      for (const wrong of [{ everySeconds: 3_600 }, { start: { ...start, zone: 'Mars/Olympus' } }]) {
+        await assert.rejects(admin.snapshots.setSchedule({ ...daily, ...wrong }), { code: 'EINVAL' });
+      }
+      await admin.snapshots.setSchedule(daily);
+      await cluster.timers.sleep(MINUTE_MS + 10_000);
+      const { schedules, snapshots } = await admin.snapshots.overview();
+      assert.deepEqual([schedules[0]?.start, snapshots.length], [start, 1]);
+    }));
+
   it('is not removed under another name with the same low bytes', () =>
     inCluster(async (_, admin) => {
       await admin.snapshots.setSchedule({ ...schedule, path: '/' });

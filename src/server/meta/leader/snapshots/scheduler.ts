@@ -5,6 +5,7 @@ import type { DeleteSnapshot, Schedule, Snapshot } from '../../../../gen/ringfs/
 import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import { SCHEDULE_CHECK_MS, SCHEDULE_RETRY_MS } from '../../limits.ts';
 import type { Catalog } from './catalog.ts';
+import { dueName } from './periods.ts';
 
 export interface SchedulerComponents extends ChoreComponents {
   readonly state: RowSource;
@@ -14,16 +15,10 @@ export interface SchedulerComponents extends ChoreComponents {
   readonly remove: (snapshot: DeleteSnapshot) => Promise<unknown>;
 }
 
-/** The name for the period that has the time `sec`, such as `hourly-2026-01-31T17.00Z`. */
-export function scheduledName({ name, everySeconds }: Schedule, sec: number): string {
-  const start = new Date((sec - (sec % everySeconds)) * 1000).toISOString();
-  return `${name}-${start.slice(0, everySeconds % 60 === 0 ? 16 : 19).replaceAll(':', '.')}Z`;
-}
-
 /**
  * Takes one snapshot in each period of a schedule, and deletes the oldest ones beyond its number.
- * Periods are counted from 1970 in UTC. Only a new snapshot displaces an old one. So neither a
- * wrong clock nor a removed directory makes a schedule delete what it has.
+ * Only a new snapshot displaces an old one. So neither a wrong clock nor a removed directory makes
+ * a schedule delete what it has.
  */
 export class Scheduler extends Chore {
   readonly #c: SchedulerComponents;
@@ -68,8 +63,8 @@ export class Scheduler extends Chore {
 
   async #takeIfDue(schedule: Schedule): Promise<void> {
     const { state, timers, take, remove } = this.#c;
-    const name = scheduledName(schedule, timers.wallTime().sec);
-    if ((await this.#takenBy(schedule)).some((snapshot) => snapshot.name === name)) return;
+    const name = dueName(schedule, await this.#takenBy(schedule), timers.wallTime().sec);
+    if (name === undefined) return;
     const [placed] = await withPresentPaths(state, [schedule]);
     await take(placed!, name);
     for (const old of (await this.#takenBy(schedule)).slice(0, -schedule.keep)) await remove(old);

@@ -2,11 +2,13 @@ import { equalBytes, toHex } from '../../../../base/bytes.ts';
 import { FsError } from '../../../../base/errno.ts';
 import { readSnapshot } from '../../../../core/namespace/history/read.ts';
 import { nameProblem, sessionOf } from '../../../../core/namespace/history/snapshots.ts';
+import { LEVEL } from '../../../../core/namespace/level.ts';
 import type { TakeSnapshot } from '../../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { SETTING_FLUSH_MS_MAX, SNAPSHOT_SILENT_CLIENTS_MAX } from '../../limits.ts';
+import { checkLevel } from '../../replica/check-level.ts';
 import { directoryAt } from '../../replica/directory-at.ts';
 import { proposeOrFail } from '../../replica/propose.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -16,6 +18,7 @@ import { flushHolders } from '../coherence/flush-holders.ts';
 import type { MirrorState } from '../mirror-state.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import { changingNames, type NameLeases } from './name-leases.ts';
+import { periodAt } from './periods.ts';
 import type { Sweeper } from './sweeper.ts';
 
 export interface SnapshotsComponents {
@@ -77,6 +80,11 @@ export class Snapshots {
 
   async setSchedule(schedule: Schedule): Promise<void> {
     await this.#c.replica.readBarrier();
+    if (schedule.start !== undefined) {
+      await checkLevel(this.#c.replica.state, LEVEL.scheduleStarts, 'a time of day needs');
+      // This refuses a period or a zone that the scheduler could not follow.
+      periodAt(schedule.everySeconds, schedule.start, this.#c.timers.wallTime().sec);
+    }
     // A mount may have made the directory ahead of the cluster.
     await flushHolders(this.#c, SETTING_FLUSH_MS_MAX);
     const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
