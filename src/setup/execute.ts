@@ -121,6 +121,27 @@ function move(file: string, folder: string): void {
 /** The step is optional, and this machine cannot do it. The message is a warning. */
 class Skipped extends Error {}
 
+/** Tries for half a day or more. A stop of `unit` ends that, and so does a reboot. */
+const RETRY = [
+  'Restart=on-failure',
+  'RestartSec=10',
+  'StartLimitIntervalSec=infinity',
+  'StartLimitBurst=4320',
+];
+
+async function reloadLater(unit: string): Promise<never> {
+  const options = [
+    '--quiet',
+    '--collect',
+    `--description=Reload of ${unit}`,
+    ...RETRY.map((each) => `--property=${each}`),
+  ];
+  await run('systemd-run', ...options, 'systemctl', 'try-reload-or-restart', unit);
+  throw new Skipped(
+    `${unit} is not reloaded yet, and systemd keeps trying: a mount needs a leader\n  go on with the other servers; if it lasts after that, see: journalctl -u ${unit}`,
+  );
+}
+
 async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
   switch (step.kind) {
     case 'file':
@@ -168,7 +189,10 @@ async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
       // The start may wait for servers on other machines.
       return await run('systemctl', 'restart', ...(step.waits === true ? [] : ['--no-block']), step.unit);
     case 'refresh':
-      return await run('systemctl', 'reload', step.unit);
+      return await run('systemctl', 'reload', step.unit).catch((error: unknown) => {
+        if (!step.mayWait) throw error;
+        return reloadLater(step.unit);
+      });
     case 'cluster':
       return await defined(tasks[step.task], step.task)();
   }
@@ -189,7 +213,9 @@ export async function execute(
       if (error instanceof Skipped) return error.message;
       if (error instanceof CliError) throw error;
       const remedy =
-        step.kind === 'refresh' ? 'a mount needs a leader, so go on with the other servers' : 'mend that';
+        step.kind === 'refresh'
+          ? 'a mount needs a leader, so give the servers their new addresses first'
+          : 'mend that';
       throw new CliError(
         `cannot ${actionOf(step)}: ${(error as Error).message}`,
         `${remedy}, and repeat this command; it goes on where it has stopped`,

@@ -34,21 +34,23 @@ function settingsOfMachine(machine: MachineView): Settings[] {
 }
 
 /** A mount is reloaded in place, so that its programs keep their open files. */
-async function renewalOf(file: string, unit: string): Promise<Step> {
+async function renewalOf(file: string, unit: string, mayWait: boolean): Promise<Step> {
   const isMounted = file.endsWith('.conf') && (await mountPointState(directoryIn(file))) === 'mounted';
-  return { kind: isMounted ? 'refresh' : 'restart', unit };
+  return isMounted ? { kind: 'refresh', unit, mayWait } : { kind: 'restart', unit };
 }
 
 /** A file that is changed already still has its service renewed, as after an interruption. */
 async function plan(machine: MachineView, changes: AddressChanges): Promise<Step[] | undefined> {
   const [files, services]: [Step[], Step[]] = [[], []];
+  // The first servers that move have no majority yet.
+  const isServer = machine.isActive(SERVER_UNIT);
   let isConcerned = false;
   for (const { file, unit } of settingsOfMachine(machine)) {
     const old = ifReadable(() => readFileSync(file, 'utf8')) ?? '';
     const text = withChanges(old, changes);
     if (!hasNewAddress(text, changes)) continue;
     isConcerned = true;
-    if (unit !== undefined && machine.isActive(unit)) services.push(await renewalOf(file, unit));
+    if (unit !== undefined && machine.isActive(unit)) services.push(await renewalOf(file, unit, isServer));
     if (text !== old) files.push(editStep(file, text));
   }
   return isConcerned ? [...files, ...services] : undefined;

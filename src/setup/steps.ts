@@ -33,7 +33,9 @@ export type Step =
   | { readonly kind: 'mark'; readonly path: string; readonly virtualNodes: number | undefined }
   | { readonly kind: 'unmount'; readonly path: string; readonly force: boolean }
   | { readonly kind: 'move'; readonly path: string; readonly folder: string }
-  | { readonly kind: 'start' | 'stop' | 'refresh'; readonly unit: string }
+  | { readonly kind: 'start' | 'stop'; readonly unit: string }
+  /** `mayWait`: the cluster may have no leader yet, so systemd repeats a reload that fails. */
+  | { readonly kind: 'refresh'; readonly unit: string; readonly mayWait: boolean }
   | { readonly kind: 'restart'; readonly unit: string; readonly waits?: boolean }
   | { readonly kind: 'reload' }
   | { readonly kind: 'cluster'; readonly task: ClusterTask; readonly name: string };
