@@ -132,8 +132,8 @@ module.exports = {
     ),
     forbid(
       'one-supervisor',
-      'A process that is restarted runs under children/supervisor.ts. `detach` leaves its child alone.',
-      { path: '^(src|mount)/', pathNot: '/(children/supervisor|detach)\\.ts$' },
+      'A process that is restarted runs under children/supervisor.ts. `detach` and a backup start theirs once.',
+      { path: '^(src|mount)/', pathNot: '/(children/supervisor|detach|backups/backup-process)\\.ts$' },
       { path: '^src/daemon/children/child\\.ts$', dependencyTypesNot: ['type-only'] },
     ),
     forbid(

@@ -5,20 +5,13 @@ import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../../admin/settings/setting-store.ts';
 import type { BackupPlan, BackupRecords, BackupSchedules } from '../../../gen/ringfs/v1/backup_schedules.ts';
 import { isBucketUrl } from '../../../text/bucket-url.ts';
-import { CliError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { numbered } from '../../../text/output.ts';
 import { timeOfDayText } from '../../../text/time-of-day.ts';
 
 /** Its time limit begins with this call. Throws CliError. */
-export function schedulesOf(flags: ClusterFlags): SettingStore<BackupSchedules, BackupRecords> {
-  const wrap = processWrap();
-  if (wrap !== undefined) return new SettingStore(BACKUPS, rowsAtLeader(clientOf(flags)), wrap);
-  throw new CliError(
-    'scheduled backups need the key of the cluster, which protects their passwords',
-    'run this as root on a server; without that key, use: ringfs backup create --every',
-  );
-}
+export const schedulesOf = (flags: ClusterFlags): SettingStore<BackupSchedules, BackupRecords> =>
+  new SettingStore(BACKUPS, rowsAtLeader(clientOf(flags)), processWrap());
 
 /** The one spelling that names the schedule of a place. */
 export const placeNameOf = (typed: string): string =>

@@ -5,6 +5,7 @@ import { clientOf } from '../../../admin/discovery/find-servers.ts';
 import { withFiles } from '../../../admin/file-session.ts';
 import { failuresText } from '../../../admin/health/backup-report.ts';
 import { recordOf, type StoredBackups, withRecord } from '../../../admin/settings/backup-schedules.ts';
+import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import type { Backup } from '../../../backup/manifests.ts';
 import { claim } from '../../../backup/marker.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
@@ -63,6 +64,12 @@ async function settingsOf(
 export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<void> {
   const place = placeNameOf(typed);
   const stored = await schedulesOf(flags).read();
+  if (processWrap() === undefined) {
+    throw new CliError(
+      'scheduled backups need a cluster with a key, which protects their passwords',
+      'without one, use: ringfs backup create --every',
+    );
+  }
   othersThan(place, stored);
   const before = stored.settings?.schedules.find(({ plan }) => plan!.place === place);
   const settings = await settingsOf(place, flags, before);
