@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 import { type ErrnoName, FsError } from '../base/errno.ts';
 import { Files } from '../client/files/files.ts';
+import { FINISH_RESTORE, isFilling, RESTORER, STILL_FILLING } from '../core/namespace/restoration.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { requireEntrance } from '../library/history.ts';
@@ -32,10 +33,14 @@ export interface Session {
 }
 
 /** Connects to the user's cluster for the duration of `work`. Throws CliError. */
-export async function withFiles<T>(flags: FileFlags, work: (session: Session) => Promise<T>): Promise<T> {
+export async function withFiles<T>(
+  flags: FileFlags,
+  work: (session: Session) => Promise<T>,
+  kind = 'cli',
+): Promise<T> {
   const addresses = findAddresses(flags);
   const timeoutMs = flags.timeout * 1000;
-  const client = await connect(addresses, timeoutMs, flags.at);
+  const client = await connect(addresses, timeoutMs, flags.at, kind);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   try {
     await requireEntrance(client, owner, flags.at);
@@ -74,15 +79,19 @@ async function connect(
   addresses: readonly string[],
   timeoutMs: number,
   at: string | undefined,
+  kind: string,
 ): Promise<TreeClient> {
   const { statuses, failures } = await askPatiently(addresses, timeoutMs);
   if (statuses.length === 0) throw noServersError(addresses, failures);
+  if (kind !== RESTORER && isFilling(leaderAmong(statuses)?.restore)) {
+    throw new CliError(STILL_FILLING, FINISH_RESTORE);
+  }
   const withoutMetadata = new Set(
     statuses.filter(({ roles }) => !roles.includes('meta')).map(({ address }) => address),
   );
   const servers = addresses.filter((address) => !withoutMetadata.has(address));
   try {
-    return await connectAs('cli', { addresses: servers, timeoutMs, cacheBytesMax: CACHE_BYTES, at });
+    return await connectAs(kind, { addresses: servers, timeoutMs, cacheBytesMax: CACHE_BYTES, at });
   } catch (error) {
     if (error instanceof FsError && error.code === 'ENOENT') {
       throw new CliError(printable(error.reason), 'see: ringfs snapshot list, and ringfs retention list');

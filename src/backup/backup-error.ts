@@ -9,6 +9,9 @@ export class BackupError extends Error {
   }
 }
 
+/** The target of a restore exists, and is no empty directory. */
+export class TargetInUse extends BackupError {}
+
 /** An object is missing, or does not match its hash. */
 export class DamageError extends BackupError {
   constructor(message: string) {

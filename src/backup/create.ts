@@ -6,6 +6,7 @@ import { S_IFDIR } from '../base/posix.ts';
 import { BackupManifest, type BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Milestone } from '../gen/ringfs/v1/descent.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import type { SavedSettings } from '../gen/ringfs/v1/saved_settings.ts';
 import type { SnapshotService } from '../ports/snapshots.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import type { VersionService } from '../ports/versions.ts';
@@ -29,6 +30,7 @@ import { putNamed } from './named-objects.ts';
 import { addReceipts } from './receipts.ts';
 import { Repository } from './repository.ts';
 import type { Scratch } from './scratch/scratch.ts';
+import { digestOfSettings, storeSettings } from './settings.ts';
 import { TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
 import { digestOfBundles, indexesIfUnchanged } from './unchanged-place.ts';
 import { isStillWhole } from './whole-base.ts';
@@ -45,6 +47,10 @@ export interface CreateComponents
   readonly key: ContentKey | undefined;
   /** For a standby: the Unix time of the moment of its source that it has. */
   readonly sourceTimeMs?: number | undefined;
+  /** As in `checkOwner`. */
+  readonly succeeds?: readonly string[] | undefined;
+  /** Reads the settings of the cluster, if the backup is to have them. */
+  readonly readSettings?: (() => Promise<SavedSettings | undefined>) | undefined;
   readonly onProgress: (done: BackupSums, sentBytes: number) => void;
 }
 
@@ -90,14 +96,17 @@ export async function createBackup(
   return await Lock.holding(c, 'create', async (lock) => {
     const { backups } = await readManifests(store);
     const origin = await originOf(c, directory);
-    if (!adopts) checkOwner(backups, origin);
+    if (!adopts) checkOwner(backups, origin, c.succeeds);
     const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
     // Entries that are taken over would bring the packs of an untrimmed backup along.
     const usable = c.trims && last?.trimmed !== true ? undefined : last;
     const save = async (snapshot: Snapshot): Promise<Created> => {
-      const run = { ...c, lock, suspects: new Set<string>() };
+      const settings = await c.readSettings?.();
+      const settingsDigest = settings && digestOfSettings(settings);
+      const run = { ...c, lock, settings, suspects: new Set<string>() };
+      const same = usable?.settingsDigest === settingsDigest ? usable : undefined;
       const { content, indexes, ...outcome } =
-        (usable && (await sameContent(run, usable, snapshot))) ??
+        (same && (await sameContent(run, same, snapshot))) ??
         (await storeContent(run, directory, snapshot, { last, usable }));
       const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
       const manifest: BackupManifest = {
@@ -108,6 +117,7 @@ export async function createBackup(
         root: directory.ino,
         subtree: directory.subtree,
         trimmed: c.trims || undefined,
+        settingsDigest,
         identity: marker.identity,
         epoch,
         addresses: c.addresses,
@@ -131,6 +141,7 @@ export async function createBackup(
 
 interface Run extends CreateComponents {
   readonly lock: Lock;
+  readonly settings: SavedSettings | undefined;
   /** Bundles that have failed a probe before the index was loaded. */
   readonly suspects: Set<string>;
 }
@@ -197,7 +208,10 @@ type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'unreadable
  * A page is written before the blocks of its files are fetched. So after a walk that finds lost
  * blocks, a second one writes the pages without these files. It fetches no block again.
  */
-async function saveTree(c: TreeSaverComponents, directory: Directory): Promise<Saved> {
+async function saveTree(
+  c: TreeSaverComponents & Pick<Run, 'settings'>,
+  directory: Directory,
+): Promise<Saved> {
   const { tree, base, sender, signal } = c;
   const before = base && {
     entry: base.root,
@@ -213,7 +227,8 @@ async function saveTree(c: TreeSaverComponents, directory: Directory): Promise<S
   assert(root !== undefined, 'the top is never omitted');
   const { omitted, unreadable } = saver;
   const top = { ...root, omitted: omitted.count === 0 ? undefined : omitted };
-  const page = fromHex(await sender.page({ entries: [top], extents: [], xattrs: [] }));
+  const entries = c.settings === undefined ? [top] : [top, await storeSettings(sender, top, c.settings)];
+  const page = fromHex(await sender.page({ entries, extents: [], xattrs: [] }));
   await sender.finish();
   if (sender.lost.size > lostBefore) return await saveTree(c, directory);
   return {

@@ -107,9 +107,14 @@ const REASONS: Readonly<Record<Exclude<Standing, 'owner'>, string>> = {
 
 /**
  * The stale backup of a copy would pass for the newest one of its original. So the maker of the
- * last backup owns a directory of the place, until another cluster adopts it. Throws BackupError.
+ * last backup owns a directory of the place, until another cluster adopts it. A restored cluster
+ * has adopted the backups of the epochs that it `succeeds`. Throws BackupError.
  */
-export function checkOwner(backups: readonly Backup[], own: Origin & Source): void {
+export function checkOwner(
+  backups: readonly Backup[],
+  own: Origin & Source,
+  succeeds: readonly string[] = [],
+): void {
   const related = backups.filter(({ identity }) => identity === own.identity);
   const last = related.findLast(({ path }) => path === own.path) ?? related.at(-1);
   if (last === undefined) return;
@@ -119,6 +124,7 @@ export function checkOwner(backups: readonly Backup[], own: Origin & Source): vo
       'name another place; to keep the backups of both keys here, add --adopt',
     );
   }
+  if (succeeds.includes(last.epoch)) return;
   // A backup of another directory can show that the history has forked since the last one.
   const fork = related.find((each) => knows(each, last) && !knows(own, each));
   const standing = standingOf(own, fork ?? last);

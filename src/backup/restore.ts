@@ -14,7 +14,7 @@ import { hashBlock } from '../content/block-hash.ts';
 import { STAGING_PREFIX } from '../core/namespace/versions/staging-name.ts';
 import { BackupEntry, type BackupSums, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Owner } from '../gen/ringfs/v1/namespace.ts';
-import { BackupError, DamageError } from './backup-error.ts';
+import { BackupError, DamageError, TargetInUse } from './backup-error.ts';
 import { BlockRestorer, type BlockRestorerComponents } from './block-restorer.ts';
 import { DamageCheck } from './damage.ts';
 import { reachOf } from './reach.ts';
@@ -130,7 +130,7 @@ class Restore {
       if (begun && (await present.lookup(begun.ino as Ino, built, signal))) return { directory: attr, built };
     }
     if (fits && attr.size <= (begun === undefined ? 0 : 1)) return { directory: attr, built: undefined };
-    throw new BackupError(
+    throw new TargetInUse(
       `${Buffer.from(bytesOfNames(this.#to)).toString() || '/'} ${fits ? 'is not empty' : 'exists'}`,
       'a restore replaces nothing; name a new path or an empty directory with --to',
     );

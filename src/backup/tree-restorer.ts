@@ -32,6 +32,8 @@ export interface TreeRestorerComponents {
   readonly person?: Identity | undefined;
   /** The blocks of the backup may have bytes of other files, which the cluster must not get. */
   readonly trims: boolean;
+  /** As in TreeBuilder. */
+  readonly keepsNumbers?: boolean | undefined;
   readonly signal: AbortSignal | undefined;
   /** If set, damaged files and pages are left out. The index must know all damage. */
   readonly onDamage: ((path: Uint8Array) => void) | undefined;
@@ -59,7 +61,8 @@ export class TreeRestorer {
   constructor(components: TreeRestorerComponents) {
     this.#c = components;
     this.#linked = new LinkedFiles(components.repository.index.listings.scratch, components.queue);
-    this.builder = new TreeBuilder(components.queue, components.person ? undefined : components.squash);
+    const { queue, person, squash, keepsNumbers } = components;
+    this.builder = new TreeBuilder(queue, person ? undefined : squash, keepsNumbers);
   }
 
   /** Finds the hard links, and the blocks to trim. Must come before `restore`. */

@@ -4,11 +4,12 @@ import { useAdministratorKeys } from '../admin/discovery/keys.ts';
 import { beginCluster, enrolServer } from '../admin/enrol.ts';
 import { awaitSurvival } from '../admin/health/survival.ts';
 import { isWithin } from '../base/is-within.ts';
+import { FINISH_RESTORE, STILL_FILLING } from '../core/namespace/restoration.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { checkMount, requireUnits, type SetupFlags } from './checks.ts';
-import { DRY_RUN_END, execute, installedCommand, say } from './execute.ts';
+import { type ClusterTasks, DRY_RUN_END, execute, installedCommand, say } from './execute.ts';
 import { leaveCommand, mountOptionsOf, shellWord } from './file-texts.ts';
 import { thisInstallation } from './installation.ts';
 import { keyFileOf, mountFile, serverFile } from './layout.ts';
@@ -117,8 +118,8 @@ export async function becomeMember(
   machine: MachineView,
   record: MachineRecord,
   flags: DryRunFlags,
-  /** Part of the step that begins a cluster, so a repeated command makes up for it. */
-  onBegin?: () => Promise<void>,
+  /** `begin` is part of the step that begins a cluster, so a repeated command makes up for it. */
+  ofInit: Pick<ClusterTasks, 'begin' | 'restore'> = {},
 ): Promise<boolean> {
   const { name, server, mount } = record;
   const running = await runningOf(record);
@@ -130,8 +131,9 @@ export async function becomeMember(
   await execute(planMember(machine, record, running).steps, flags, {
     begin: async () => {
       await beginCluster(await serving());
-      await onBegin?.();
+      await ofInit.begin?.();
     },
+    restore: ofInit.restore ?? (() => Promise.reject(new CliError(STILL_FILLING, FINISH_RESTORE))),
     enrol: async () => {
       const own = { id: name, address: server?.advertise ?? '' };
       const { role, isAutomatic } = await enrolServer(await serving(), own, (line) =>
@@ -153,7 +155,9 @@ export async function becomeMember(
       '',
       'This machine has no systemd, so the server does not run yet. Start it now and at each boot:',
       `  setpriv ${user} ${installedCommand()} server --config ${shellWord(serverFile())}`,
-      `When it runs, finish with: ringfs ${record.command}`,
+      record.restore === undefined
+        ? `When it runs, finish with: ringfs ${record.command}`
+        : 'When it runs, repeat this command.',
     );
     return false;
   }

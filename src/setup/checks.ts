@@ -81,8 +81,8 @@ export function defaultName(): string {
   );
 }
 
-/** Refuses a machine that a person has set up. */
-export function requireNoSettings(machine: MachineView): void {
+/** Refuses a machine that a person has set up. With `hasKey`, its cluster key is to be used. */
+export function requireNoSettings(machine: MachineView, hasKey = false): void {
   const exists = (file: string): boolean => machine.entry(file) !== undefined;
   const settings = [serverFile(), mountFile()].find(exists);
   if (settings !== undefined) {
@@ -91,7 +91,7 @@ export function requireNoSettings(machine: MachineView): void {
       'see that cluster with: ringfs status; to take this machine out of it: ringfs leave',
     );
   }
-  const key = [keyFileOf('server'), keyFileOf('client')].find(exists);
+  const key = [...(hasKey ? [] : [keyFileOf('server')]), keyFileOf('client')].find(exists);
   if (key === undefined) return;
   throw new CliError(
     `this machine has the key of a cluster already, in ${key}`,
@@ -99,13 +99,19 @@ export function requireNoSettings(machine: MachineView): void {
   );
 }
 
-function warnOfSmallDisk(data: string): void {
+/** `data` need not exist yet. */
+export function freeBytesFor(data: string): number {
   let existing = data;
   while (!existsSync(existing)) existing = path.dirname(existing);
   const { bavail, bsize } = statfsSync(existing);
-  if (bavail * bsize >= SMALL_DISK_BYTES) return;
+  return bavail * bsize;
+}
+
+function warnOfSmallDisk(data: string): void {
+  const free = freeBytesFor(data);
+  if (free >= SMALL_DISK_BYTES) return;
   warn(
-    `only ${formatBytes(bavail * bsize)} are free for ${data}, and one small disk can limit the whole cluster\n` +
+    `only ${formatBytes(free)} are free for ${data}, and one small disk can limit the whole cluster\n` +
       '  --data DIR chooses another disk',
   );
 }
@@ -155,8 +161,9 @@ export async function checkNewMachine(
   machine: MachineView,
   role: 'server' | 'client',
   { name = defaultName(), data = DEFAULT_SERVER_DATA, mount }: SetupFlags,
+  hasKey = false,
 ): Promise<{ name: string; data: string; mount: string | undefined }> {
-  requireNoSettings(machine);
+  requireNoSettings(machine, hasKey);
   if (role === 'server') checkData(machine, data, mount);
   if (mount !== undefined) await checkMount(mount);
   return { name, data, mount };

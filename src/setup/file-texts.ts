@@ -30,7 +30,7 @@ export function listenAddressOf(advertise: string): string {
 }
 
 export function serverText({ command, name, servers }: MachineRecord, server: ServerRecord): string {
-  const { advertise, data, roles, rejoin, replicas } = server;
+  const { advertise, data, roles, rejoin, replicas, restores } = server;
   const others = servers.filter((address) => address !== advertise);
   const settings = {
     id: name,
@@ -42,6 +42,7 @@ export function serverText({ command, name, servers }: MachineRecord, server: Se
     ...(command === 'init' ? { peers: `${name}=${advertise}` } : { join: others.join(',') }),
     ...(replicas !== undefined && { replicas }),
     ...(rejoin && { rejoin: 'yes' }),
+    ...(restores && { 'cluster-id': restores.name, restores: restores.identity }),
   };
   const head = `# Written by ringfs ${command}. You may edit it. All settings: ringfs server --help`;
   return `${head}\n${stringify(settings, { lineWidth: 0 })}`;

@@ -29,6 +29,18 @@ interface InitFlags extends SetupFlags {
   readonly encrypt?: boolean | undefined;
 }
 
+/** What `init --restore` adds to the setup of a first server. Each method throws CliError. */
+export interface Restorer {
+  /** Checks the backup and the key, and changes nothing. `hasKey` is as in `requireNoSettings`. */
+  plan(newCluster: (hasKey: boolean) => Promise<MachineRecord>): Promise<MachineRecord>;
+  /** The command must ask for what an earlier run has begun. */
+  checkRepetition(stored: MachineRecord): void;
+  /** Brings the files and the settings into the running cluster. Can be repeated. */
+  fill(record: MachineRecord): Promise<void>;
+  /** The end of the command. */
+  finish(record: MachineRecord): Promise<void>;
+}
+
 /** Throws CliError. */
 async function chooseAddress(): Promise<string> {
   const [best, ...rest] = rankAddresses(await thisNetwork());
@@ -49,8 +61,8 @@ async function chooseAddress(): Promise<string> {
 }
 
 /** Checks the machine, and changes nothing. Throws CliError. */
-async function newCluster(machine: MachineView, flags: InitFlags): Promise<MachineRecord> {
-  const { name, data, mount } = await checkNewMachine(machine, 'server', flags);
+async function newCluster(machine: MachineView, flags: InitFlags, hasKey = false): Promise<MachineRecord> {
+  const { name, data, mount } = await checkNewMachine(machine, 'server', flags, hasKey);
   const advertise = flags.advertise ?? (await chooseAddress());
   warnOfFleeting(advertise);
   await whileListening(advertise, () => Promise.resolve());
@@ -118,7 +130,7 @@ Where the archive is only unpacked, begin the command with its folder: ringfs-*/
 }
 
 /** Throws CliError. */
-export const runInit = (flags: InitFlags): Promise<void> =>
+export const runInit = (flags: InitFlags, restorer?: Restorer): Promise<void> =>
   asSetup('init', flags, async () => {
     const machine = thisMachine();
     const found = readRecord();
@@ -130,16 +142,20 @@ export const runInit = (flags: InitFlags): Promise<void> =>
         'to begin a new cluster here, first run: ringfs leave',
       );
     }
-    if (stored !== undefined) checkEncryption(stored, flags);
+    if (stored !== undefined) {
+      checkEncryption(stored, flags);
+      restorer?.checkRepetition(stored);
+    }
     const record = await (stored === undefined
-      ? newCluster(machine, flags)
+      ? (restorer?.plan((hasKey) => newCluster(machine, flags, hasKey)) ?? newCluster(machine, flags))
       : resumed(machine, stored, flags));
     await prepare(machine, await planPreparation(machine, record), record, flags);
     let isOpen = false;
-    const onBegin = async (): Promise<void> => {
-      isOpen = await openTop(record);
+    const begin = async (): Promise<void> => {
+      isOpen = record.restore === undefined && (await openTop(record));
     };
-    if (!(await becomeMember(machine, record, flags, onBegin))) return;
+    const tasks = { begin, ...(restorer && { restore: () => restorer.fill(record) }) };
+    if (!(await becomeMember(machine, record, flags, tasks))) return;
     await tellState(record);
     if (isOpen) {
       say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
@@ -147,4 +163,5 @@ export const runInit = (flags: InitFlags): Promise<void> =>
     if (record.state !== 'member' && record.encrypts === true) tellOfContentKey();
     if (record.state !== 'member') await printInvitations(record);
     say('For more invitations, run: ringfs invite server, or: ringfs invite client');
+    await restorer?.finish(record);
   });

@@ -72,9 +72,11 @@ export function planPlaces(machine: MachineView, { server, mount }: MachineRecor
 }
 
 /** Throws CliError if the key is lost. */
-function planKey(machine: MachineView, { role, instance, key, mount }: MachineRecord): Plan {
+function planKey(machine: MachineView, { role, instance, key, mount, restore }: MachineRecord): Plan {
   const file = keyFileOf(role, instance);
-  if (machine.entry(file) !== undefined) return steps();
+  // The operator may have put the old key here, where the server could not read it.
+  const replaces = restore !== undefined && key !== undefined && machine.entry(serverFile()) === undefined;
+  if (machine.entry(file) !== undefined && !replaces) return steps();
   if (key === undefined) {
     throw new CliError(
       `${file} is missing`,
@@ -85,19 +87,35 @@ function planKey(machine: MachineView, { role, instance, key, mount }: MachineRe
   }
   const isForService = role === 'server';
   const mode = isForService ? 0o640 : 0o600;
-  return steps({ kind: 'file', path: file, text: key, mode, isForService, isSecret: true });
+  return steps({
+    kind: 'file',
+    path: file,
+    text: key,
+    mode,
+    isForService,
+    isSecret: true,
+    ...(replaces && { replaces }),
+  });
 }
 
 /** Without systemd, the operator must start the server before the cluster can take it. */
 export const waitsForOperator = (machine: MachineView, record: MachineRecord, running: Running): boolean =>
   record.server !== undefined && !machine.hasSystemd && !running.serverAnswers;
 
-/** `rejoin` must not stay, or a disk that is not mounted would pass for a new one. */
-function endOfRejoin(machine: MachineView, record: MachineRecord, server: ServerRecord): Step | false {
+/** These settings must not stay, or a disk that is not mounted would pass for a new one. */
+const afterFirstStart = ({ restores: _, ...server }: ServerRecord): ServerRecord => ({
+  ...server,
+  rejoin: false,
+});
+
+function endOfFirstStart(machine: MachineView, record: MachineRecord, server: ServerRecord): Step | false {
   const found = machine.entry(serverFile());
   const isOwn = found === undefined || (found.kind === 'file' && found.text === serverText(record, server));
-  const text = serverText(record, { ...server, rejoin: false });
-  return server.rejoin && isOwn && { kind: 'file', path: serverFile(), text, mode: 0o644, replaces: true };
+  const text = serverText(record, afterFirstStart(server));
+  return (
+    text !== serverText(record, server) &&
+    isOwn && { kind: 'file', path: serverFile(), text, mode: 0o644, replaces: true }
+  );
 }
 
 /** The record of a finished setup has no secret. */
@@ -108,7 +126,7 @@ export const asMember = (record: MachineRecord): MachineRecord => ({
   key: undefined,
   keyFile: undefined,
   leftFolder: undefined,
-  server: record.server && { ...record.server, rejoin: false },
+  server: record.server && afterFirstStart(record.server),
 });
 
 /** All that follows the admission by the cluster. Throws CliError. */
@@ -125,7 +143,8 @@ export function planMember(machine: MachineView, record: MachineRecord, running:
   const services = steps(
     server !== undefined && startOf(machine, SERVER_UNIT),
     enrols && { kind: 'cluster', task: command === 'init' ? 'begin' : 'enrol', name },
-    enrols && endOfRejoin(machine, record, server),
+    enrols && endOfFirstStart(machine, record, server),
+    enrols && record.restore !== undefined && { kind: 'cluster', task: 'restore', name },
     mount !== undefined && startOf(machine, mountUnitOf(mountFile(instance))),
     state !== 'member' && recordStep(asMember(record)),
   );

@@ -33,6 +33,8 @@ const schema = z.object({
       replicas: z.number().optional(),
       /** For `leave`: the directories of its further disks. */
       disks: z.array(z.string()).readonly().optional(),
+      /** The cluster that the first start of the server continues. */
+      restores: z.object({ identity: z.string(), name: z.string().optional() }).optional(),
     })
     .optional(),
   mount: z.string().optional(),
@@ -43,6 +45,8 @@ const schema = z.object({
   readOnly: z.boolean().optional(),
   /** `init` has made a content key. The key file may lose it later. */
   encrypts: z.boolean().optional(),
+  /** `init --restore` fills the cluster from the backup with this id. */
+  restore: z.object({ backup: z.string(), hasOldKey: z.boolean() }).optional(),
   /** The user as which root acts on a client, as of its admission. */
   rootActsAs: z.number().optional(),
   /** Lets the same machine use the invitation again. */

@@ -21,7 +21,7 @@ export interface FileStep {
 }
 
 /** Requests to the cluster. The command supplies their code. */
-export type ClusterTask = 'redeem' | 'begin' | 'enrol' | 'retire' | 'revoke';
+export type ClusterTask = 'redeem' | 'begin' | 'restore' | 'enrol' | 'retire' | 'revoke';
 
 export type Step =
   | FileStep
@@ -46,6 +46,7 @@ type Phrase = readonly [verb: string, past: string, rest: string];
 const TASKS: Readonly<Record<ClusterTask, (name: string) => Phrase>> = {
   redeem: (name) => ['use', 'used', `the invitation for ${name}`],
   begin: (name) => ['begin', 'began', `the cluster on ${name}`],
+  restore: () => ['restore', 'restored', 'the backup'],
   enrol: (name) => ['add', 'added', `${name} to the cluster`],
   retire: (name) => ['take', 'took', `${name} out of the cluster`],
   revoke: (name) => ['revoke', 'revoked', `the key of ${name}`],

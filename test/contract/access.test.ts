@@ -131,6 +131,8 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   backupJob: ['sa', 'Admin/BackupJob', []],
   manageAlerts: ['a', 'Admin/ManageAlerts', []],
   manageSettings: ['sa', 'Admin/ManageSettings', []],
+  saveSettings: ['sa', 'Admin/ManageRestore', [0x0a, 0]],
+  restore: ['a', 'Admin/ManageRestore', []],
   evict: ['a', 'Admin/Evict', []],
   listSessions: ['sca', 'Admin/ListSessions', []],
   garbage: ['a', 'Admin/Garbage', []],
@@ -216,6 +218,7 @@ before(async () => {
     alerts: reached,
     settings: reached,
     evict: reached,
+    restore: reached,
     bootstrap: reached,
   };
   grpc.addAdmin(admin);

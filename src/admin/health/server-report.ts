@@ -24,7 +24,7 @@ import { type TierReport, tierReports } from './tier-report.ts';
 /** Fields that a report takes from the status as they are. Absent if the server is down. */
 type OfProcess = 'version' | 'uptimeMs' | 'rssBytes' | 'memory' | 'eventLoopP99Ms' | 'choices' | 'ownHealth';
 /** Absent without metadata. */
-type OfReplica = 'content' | 'votersGoal' | 'metadataRepair';
+type OfReplica = 'content' | 'votersGoal' | 'metadataRepair' | 'restore';
 
 /** Only of the leader, and `history` not for the key of a client. */
 type OfLeader = 'clients' | 'history' | 'grace' | 'suspendedClients' | 'findings' | 'alerts' | 'nowMs';
@@ -150,6 +150,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     suspendedClients: status.suspendedClients,
     choices: status.choices,
     votersGoal: status.votersGoal,
+    ...(status.restore && { restore: status.restore }),
     metadataRepair: status.metadataRepair,
     ownHealth: status.ownHealth,
     gateway: status.gateway,

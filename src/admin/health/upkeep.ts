@@ -1,5 +1,6 @@
 /** Risks that need an administrator soon, and that are no reason to keep a server running. */
 
+import { FINISH_RESTORE, isFilling, STILL_FILLING, TAKE_OVER } from '../../core/namespace/restoration.ts';
 import { formatBytes } from '../../text/output.ts';
 import { formatDuration } from '../../text/values.ts';
 import { scheduledBackupRisks } from './backup-report.ts';
@@ -14,6 +15,7 @@ export const alertTopic = (channel: string): string => `alerts ${channel}`;
 
 export function upkeepRisks(servers: readonly ServerReport[], leader: ServerReport): Finding[] {
   const risks = [
+    ...restoreRisk(leader),
     ...servers.flatMap(spaceRisk),
     ...scheduledBackupRisks(leader),
     ...backupRisk(leader),
@@ -36,6 +38,13 @@ export function spaceRisk({ id, ring }: ServerReport): Finding[] {
   return [
     about(`${id} space`, warning(what, 'delete files, or add a disk or a block node; see: ringfs usage')),
   ];
+}
+
+function restoreRisk({ restore }: ServerReport): Finding[] {
+  if (isFilling(restore)) return [warning(STILL_FILLING, FINISH_RESTORE)];
+  if (restore === undefined || restore.heldServices.length === 0) return [];
+  const what = `this cluster was restored and may be a drill, so its ${restore.heldServices.join(' and ')} are on hold`;
+  return [warning(what, TAKE_OVER)];
 }
 
 function backupRisk({ alerts, lastBackups = [], nowMs = 0 }: ServerReport): Finding[] {

@@ -14,6 +14,7 @@ const BACKUP_HELP = `
 A backup is one moment of a directory, with all content and attributes. Backups in one place share
 their blocks. The key, region and endpoint of a bucket are found as the aws command finds them.
 The commands list, ls, verify, repair and prune need no running cluster.
+A backup of / with the key of the cluster has its settings too: see ringfs init --help.
 Examples:
   ringfs backup schedule /backup/ringfs --at 02:30   # the cluster makes one each night
   ringfs backup create /mnt/usb/ringfs               # the first one
@@ -22,7 +23,7 @@ Examples:
   ringfs backup restore s3://bucket/prefix
   ringfs backup restore /mnt/usb/ringfs --path /project/main.c --to /project/main.c.old`;
 
-const RETRY_SECONDS_DEFAULT = 120;
+export const RETRY_SECONDS_DEFAULT = 120;
 
 const parseCount = integer(1, BACKUP_KEEP_MAX);
 const parsePeriods = integer(0, BACKUP_KEEP_MAX);
@@ -44,7 +45,7 @@ const rotating = sharedOptions((command) =>
     .option('--zone <name>', `of those days, ${ZONE_HELP}`, parseZone),
 );
 
-function parseName(text: string): string {
+export function parseName(text: string): string {
   if (/^[0-9a-f]{4,64}$/.test(text)) return text;
   throw new InvalidArgumentError('Write the name that "ringfs backup list" shows.');
 }
@@ -80,7 +81,7 @@ export function addBackup(root: Command) {
   const backup = root
     .command('backup')
     .description(
-      'backups in a directory or a bucket: schedule, create, list, ls, verify, repair, prune, restore',
+      'backups in a directory or a bucket: schedule, create, list, ls, verify, repair, prune, restore, take-over',
     )
     .addHelpText('after', BACKUP_HELP);
   addSchedules(backup);
@@ -103,6 +104,10 @@ export function addBackup(root: Command) {
   );
   addUpkeep(backup);
   addReading(backup);
+  askingLeader(backup.command('take-over'))
+    .description('let a cluster from init --restore send the alerts and make the backups of its original')
+    .addOption(dryRun())
+    .action(lazily(() => import('../commands/backup/take-over.ts'), 'runTakeOver'));
   return { create };
 }
 

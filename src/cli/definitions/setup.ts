@@ -2,11 +2,15 @@ import path from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { isAddress, isWildcard } from '../../base/address.ts';
 import { DEFAULT_PORT, DEFAULT_SERVER_DATA } from '../../setup/layout.ts';
+import { usageError } from '../../text/cli-error.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
+import { BACKUP_PASSWORD_VARIABLE } from '../../text/settings.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { parseServerId } from '../../text/values.ts';
-import { lazily, sharedOptions } from './common.ts';
+import { parseName } from './backup.ts';
+import { type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
+import { ofBucket } from './tier.ts';
 
 /** `host`, `host:port`, or an IPv6 address with or without brackets. */
 export function parseAdvertised(text: string): string {
@@ -32,11 +36,14 @@ Without systemd, it writes the settings and tells you what to run.`;
 const INIT_HELP = `
 It writes the key and the settings to /etc/ringfs, starts the service ringfs-server, and prints
 the lines that add further servers and clients.
+With --restore, the cluster gets the files, quotas, clients, links, retentions, schedules and alerts
+of a backup. It counts as a drill until you add --take-over, or run: ringfs backup take-over
 ${REPEAT}
 
 Examples:
   ringfs init
-  ringfs init --advertise 10.0.0.1 --data /srv/ringfs --mount /mnt/ringfs`;
+  ringfs init --advertise 10.0.0.1 --data /srv/ringfs --mount /mnt/ringfs
+  ringfs init --restore /backup/ringfs --old-key /root/cluster.key --take-over`;
 
 const JOIN_HELP = `
 An invitation comes from ringfs init, or from ringfs invite on a server. This command asks for it,
@@ -90,13 +97,62 @@ const withServerOptions = sharedOptions((command, addressDefault: string) =>
     .option('--mount <dir>', 'also mount the files on this server', parseDirectory),
 );
 
-export function addSetup(root: Command): void {
-  withServerOptions(root.command('init'), 'that of its main network')
-    .description('make a new cluster, with this machine as its first server')
-    .option('--encrypt', 'clients encrypt the content of files before they send it to the servers')
+const OF_RESTORE = [
+  'oldKey',
+  'backup',
+  'takeOver',
+  'force',
+  'scratch',
+  'passwordFile',
+  'endpoint',
+  'region',
+  'profile',
+] as const;
+
+function addInit(root: Command) {
+  const init = ofBucket(
+    withServerOptions(root.command('init'), 'that of its main network')
+      .description('make a new cluster, with this machine as its first server')
+      .option('--encrypt', 'clients encrypt the content of files before they send it to the servers')
+      .option(
+        '--restore <place>',
+        'fill it with the files and settings of a backup in this directory or bucket',
+      )
+      .option(
+        '--old-key <file>',
+        'the key of the cluster that has made the backup, so that its clients come back',
+      )
+      .option('--backup <name>', 'which backup (default: the newest one of the whole tree)', parseName)
+      .option('--take-over', 'this is no drill: send the alerts, and go on with the scheduled backups')
+      .option('--force', 'take an old key that is not the one of the time of the backup')
+      .option(
+        '--password-file <file>',
+        `opens a place with a password (default: ${BACKUP_PASSWORD_VARIABLE})`,
+      )
+      .option('--scratch <dir>', 'for the index of a large place (default: TMPDIR, or else /var/tmp)'),
+  )
     .addOption(dryRun())
-    .addHelpText('after', INIT_HELP)
-    .action(lazily(() => import('../../setup/init.ts'), 'runInit'));
+    .addHelpText('after', INIT_HELP);
+  init.action(async (flags) => {
+    if (flags.restore !== undefined) {
+      return await (await import('../commands/backup/restore-cluster.ts')).runRestoreCluster(
+        flags.restore,
+        flags,
+      );
+    }
+    const stray = init.options.find((option) =>
+      OF_RESTORE.some((name) => name === option.attributeName() && name in flags),
+    );
+    if (stray !== undefined) throw usageError(`${stray.long} needs --restore PLACE`);
+    await (await import('../../setup/init.ts')).runInit(flags);
+  });
+  return { init };
+}
+
+export type InitFlags = Flags<typeof addInit, 'init'>;
+
+export function addSetup(root: Command): void {
+  addInit(root);
   withServerOptions(root.command('join'), 'that on the route to the cluster')
     .description('make this machine a server of a cluster, or with a directory a client')
     .argument('[invitation]', 'leave it out, or write -, and the command asks for it', (text) =>

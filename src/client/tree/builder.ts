@@ -1,3 +1,4 @@
+import { ROOT_INO } from '../../base/ids.ts';
 import { isDirectory, isRegular, isSymlink, RENAME_NOREPLACE, S_IFDIR } from '../../base/posix.ts';
 import { endOf } from '../../core/namespace/extents.ts';
 import { isContentRecord, recordOfCopy } from '../../core/namespace/paths/content-record.ts';
@@ -36,11 +37,16 @@ export const withTimes = (ino: number, attr: Attr, mode?: number): Op =>
 export class TreeBuilder {
   readonly #queue: OpQueue;
   readonly #squash: Owner | undefined;
+  readonly #keepsNumbers: boolean;
 
-  /** `squash` is the owner of all copies, for a client whose key has one. */
-  constructor(queue: OpQueue, squash: Owner | undefined) {
+  /**
+   * `squash` is the owner of all copies, for a client whose key has one. `keepsNumbers` gives each
+   * copy the number and the time of birth of its original, which only a restored cluster allows.
+   */
+  constructor(queue: OpQueue, squash: Owner | undefined, keepsNumbers = false) {
     this.#queue = queue;
     this.#squash = squash;
+    this.#keepsNumbers = keepsNumbers;
   }
 
   /** `parent` must hand down neither a group nor an access list. */
@@ -49,9 +55,11 @@ export class TreeBuilder {
     // A directory gets its mode and its access lists last, because new entries would inherit them.
     const mode = isDirectory(attr) ? PRIVATE_DIRECTORY : attr.mode;
     const node = { name, mode, uid, gid, rdev: attr.rdev, symlinkTarget: attr.symlinkTarget, umask: 0 };
+    const original = this.#keepsNumbers &&
+      attr.ino !== ROOT_INO && { ino: attr.ino, imported: { sec: attr.btimeSec, nsec: attr.btimeNsec } };
     return {
       attr,
-      inode: await this.#queue.make(() => op.makeNode({ ...node, parent: parent.ino })),
+      inode: await this.#queue.make(() => op.makeNode({ ...node, ...original, parent: parent.ino })),
       end: 0,
     };
   }

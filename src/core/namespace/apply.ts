@@ -28,6 +28,7 @@ import { moveSetting, noteRestored } from './paths/commands.ts';
 import { movePack, notePurge } from './purge/commands.ts';
 import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
+import { advanceRestore } from './restoration.ts';
 import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import { changeSetting } from './settings.ts';
@@ -172,6 +173,8 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
       return setMilestone(rows, index, body.value);
     case 'changeSetting':
       return changeSetting(rows, index, body.value);
+    case 'advanceRestore':
+      return advanceRestore(rows, index, body.value);
     case 'noteBackup':
       return noteBackup(rows, index, body.value);
     case 'tickTiers':

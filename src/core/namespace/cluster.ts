@@ -11,6 +11,7 @@ import type {
   SetVotersGoal,
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { RestoreStage } from '../../gen/ringfs/v1/restoration.ts';
 import { VOTERS_GOALS } from '../voters/plan.ts';
 import { suspendClients } from './client-shelves.ts';
 import { skipInos, takeIno } from './counters.ts';
@@ -83,7 +84,20 @@ export function initCluster(rows: Rows, index: number, command: InitCluster): Ap
   if (keepSeconds !== undefined && levelOf(command) >= LEVEL.history) {
     setRetention(rows, index, { root: ino, path: '/', keepSeconds });
   }
+  const restored = levelOf(command) >= LEVEL.restores ? command.restored : undefined;
+  if (restored !== undefined) beginRestore(rows, index, restored);
   return done(index);
+}
+
+/** Its block nodes begin empty, so a few copies without a row are no sign of a lost history. */
+function beginRestore(rows: Rows, index: number, { id, nextIno }: BeginEpoch): void {
+  skipInos(rows, index, nextIno);
+  rows.write(CLUSTER_KEY, CLUSTER, {
+    ...rows.read(CLUSTER_KEY, CLUSTER)!,
+    epoch: { id, index },
+    garbageHold: { found: 0, releasedUpTo: 0 },
+    restoration: { stage: RestoreStage.FILLING, formerEpochs: [], formerAddresses: [] },
+  });
 }
 
 /** Has no effect if the cluster has this level or a higher one. */
@@ -124,6 +138,8 @@ export function beginEpoch(rows: Rows, index: number, epoch: BeginEpoch): ApplyO
     formatVersion: rowsVersionOf(Math.max(levelOf(cluster), LEVEL.epochs)),
     epoch: { id, index },
     garbageHold: undefined,
+    // This may be a copy of the restored cluster, which must not take its place of backups.
+    ...(cluster.restoration && { restoration: { ...cluster.restoration, formerEpochs: [] } }),
     version: index,
   });
   return done(index);

@@ -61,6 +61,8 @@ export const LEVEL = {
   settings: 7,
   /** The same level: a schedule of snapshots has a time of day. */
   scheduleStarts: 7,
+  /** The same level: a cluster can begin as the restore of a backup. */
+  restores: 7,
 } as const;
 
 /** The highest level that this program knows. */
@@ -173,6 +175,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   noteReads: LEVEL.accessTimes,
   changeRights: LEVEL.permissions,
   changeSetting: LEVEL.settings,
+  advanceRestore: LEVEL.restores,
 };
 
 /** The same for the operations of a commit or a batch. */

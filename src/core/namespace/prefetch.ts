@@ -71,6 +71,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, COUNTERS_KEY, INVITATIONS_KEY];
     case 'setVotersGoal':
     case 'setGarbageHold':
+    case 'advanceRestore':
       return [CLUSTER_KEY];
     case 'condemnBlocks':
       return [RECLAIM_KEY, ...body.value.copies.map(({ blockId }) => blockKey(blockId))];

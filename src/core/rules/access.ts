@@ -56,6 +56,8 @@ export type AdminCase =
   | 'backupJob'
   | 'manageAlerts'
   | 'manageSettings'
+  | 'saveSettings'
+  | 'restore'
   | 'listSessions'
   | 'evict'
   | 'garbage'
@@ -162,6 +164,9 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   manageAlerts: ADMINS,
   // Each server runs the services, and has the key that opens their settings.
   manageSettings: OPERATION,
+  // Servers make the scheduled backups.
+  saveSettings: OPERATION,
+  restore: ADMINS,
   // A client is told only its own.
   listSessions: ALL,
   evict: ADMINS,

@@ -13,12 +13,15 @@ import type {
   LinksReply,
   LinksRequest,
   RedeemReply,
+  RestoreReply,
+  RestoreRequest,
   SettingsReply,
   SettingsRequest,
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode, type ChangeCredentials } from '../../gen/ringfs/v1/namespace.ts';
+import { RestoreStage } from '../../gen/ringfs/v1/restoration.ts';
 import type { Grant } from '../access/grant.ts';
 
 /** Entries of the audit log about requests. docs/operate/security.md lists the actions. */
@@ -41,6 +44,8 @@ export type AuditAction =
   | 'alert.set'
   | 'alert.remove'
   | 'setting.change'
+  | 'restore.finish'
+  | 'restore.take-over'
   | 'session.evict'
   | 'member.add'
   | 'member.promote'
@@ -183,6 +188,7 @@ export function outcomeOf({
   | InvitationsReply
   | LinksReply
   | RedeemReply
+  | RestoreReply
   | AlertsReply
   | SettingsReply
   | DoneReply): Outcome | undefined {
@@ -211,6 +217,11 @@ export function alertDeed({ ask, dryRun }: AlertsRequest): Deed | undefined {
   if (ask.$case === 'remove') return { action: 'alert.remove', target: ask.value };
   const settings = Object.entries(ask.value).flatMap(([name, value]) => (value === undefined ? [] : name));
   return { action: 'alert.set', details: { settings } };
+}
+
+export function restoreDeed({ ask }: RestoreRequest): Deed | undefined {
+  if (ask?.$case !== 'advance') return undefined;
+  return { action: ask.value.next?.stage === RestoreStage.HELD ? 'restore.finish' : 'restore.take-over' };
 }
 
 export function settingDeed({ ask }: SettingsRequest): Deed | undefined {

@@ -3,6 +3,8 @@ import { problemsOf } from '../../admin/health/problems.ts';
 import { alertTopic } from '../../admin/health/upkeep.ts';
 import { SettingStore, type StoredSetting } from '../../admin/settings/setting-store.ts';
 import { type Problem, ProblemWatch, toldAfter } from '../../core/alerts/news.ts';
+import { readCluster } from '../../core/namespace/read.ts';
+import { holdsServices } from '../../core/namespace/restoration.ts';
 import { AlertSettings, type AlertsShown, AlertsTold, type ToldProblem } from '../../gen/ringfs/v1/alerts.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Replica } from '../../server/meta/replica/replica.ts';
@@ -99,7 +101,7 @@ export class Alerter extends Chore {
     if (replica === undefined) return undefined;
     const stored = await this.storeOf(replica).read();
     const { settings } = stored;
-    if (settings === undefined) {
+    if (settings === undefined || holdsServices(await readCluster(replica.state))) {
       this.#problems = undefined;
       return undefined;
     }

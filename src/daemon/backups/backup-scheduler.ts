@@ -2,6 +2,8 @@ import { BACKUPS, recordOf, withRecord } from '../../admin/settings/backup-sched
 import { SettingStore } from '../../admin/settings/setting-store.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import { dueMs, withNextAttempt, withOutcome } from '../../core/backups/rounds.ts';
+import { readCluster } from '../../core/namespace/read.ts';
+import { holdsServices } from '../../core/namespace/restoration.ts';
 import type {
   BackupJobReply,
   BackupJobRequest,
@@ -42,7 +44,7 @@ export class BackupScheduler extends Chore {
   /** After a change, the next step follows at once. */
   async #look(): Promise<number | undefined> {
     const replica = this.#c.replica();
-    if (replica?.isLeader() !== true) {
+    if (replica?.isLeader() !== true || holdsServices(await readCluster(replica.state))) {
       this.#silentMs.clear();
       return undefined;
     }

@@ -123,6 +123,7 @@ export class MetaRole {
         replicas,
         rootOwner,
         contentKey,
+        restores: options.restores,
         keepSeconds: firstRetentionSeconds(options),
         restarts: firstStart.restarts,
         memory: memoryBudget().shares,

@@ -98,6 +98,7 @@ export async function optionsOf(
     isNameTaken,
     contacts: join ?? peers.map((peer) => (peer === self ? advertise : peer.address)),
     clusterId: stored ?? joined ?? defaultClusterId(peers),
+    ...(values.restores !== undefined && { restores: values.restores }),
     replicas: values.replicas ?? REPLICAS_DEFAULT,
     replicasChosen: values.replicas !== undefined,
     rootOwner: values.rootOwner,

@@ -23,6 +23,8 @@ export interface ServerOptions {
   /** Known servers of the cluster. */
   readonly contacts: readonly string[];
   readonly clusterId: string;
+  /** A new cluster takes this identity, and waits to be filled from a backup. */
+  readonly restores?: string | undefined;
   readonly replicas: number;
   /** False if `replicas` is the default. */
   readonly replicasChosen: boolean;

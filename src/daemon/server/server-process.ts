@@ -11,6 +11,7 @@ import { stampOf } from '../../core/namespace/identity.ts';
 import { readLastBackups } from '../../core/namespace/last-backups.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readCluster, readCounters } from '../../core/namespace/read.ts';
+import { readRestoreStatus } from '../../core/namespace/restoration.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type { KeyStatus, RequestCount, ServerChoices, ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
@@ -319,6 +320,7 @@ export class ServerProcess implements MetricsSource {
       backupJob: (request) => this.#backups.answer(request),
       alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
       settings: (request) => manageSettings(this.#meta?.replica, request).finally(() => this.#gateway.look()),
+      restore: async (request) => (await this.#meta?.server.restore(request)) ?? refused(),
       bootstrap: async (request) => firstStart.answer(request),
     };
   }
@@ -385,7 +387,7 @@ export class ServerProcess implements MetricsSource {
     return (this.#block?.metaServers ?? []).map((address) => ({ id: address, address }));
   }
 
-  async #ofReplica(): Promise<Pick<ServerStatus, 'cluster' | 'votersGoal' | 'content'>> {
+  async #ofReplica(): Promise<Pick<ServerStatus, 'cluster' | 'votersGoal' | 'content' | 'restore'>> {
     const replica = this.#meta?.replica;
     if (replica?.started !== true) return {};
     const [{ inodes, allocatedBytes, blockBytes }, row] = await Promise.all([
@@ -394,6 +396,7 @@ export class ServerProcess implements MetricsSource {
     ]);
     return {
       cluster: row && stampOf(row, replica.appliedIndex()),
+      restore: row?.restoration && (await readRestoreStatus(replica.state)),
       votersGoal: row?.votersGoal || undefined,
       content: { inodes, fileBytes: allocatedBytes, blockBytes },
     };

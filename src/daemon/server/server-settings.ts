@@ -102,6 +102,11 @@ export const SERVER_SETTINGS = {
     'identity of the cluster (default: as in the data directory; for a new cluster, made from --peers)',
     text,
   ),
+  restores: setting(
+    '--restores <identity>',
+    'ringfs init --restore sets this for the first start: the new cluster continues that one, and waits for its backup',
+    text,
+  ),
   key: setting(
     '--key <file>',
     'key of the cluster, the same on all servers: see ringfs key --help',

@@ -27,10 +27,12 @@ import {
   memberDeed,
   nodeDeed,
   outcomeOf,
+  restoreDeed,
   settingDeed,
   upgradeDeed,
 } from '../../core/rules/audit.ts';
 import { backupJobRequest } from '../../core/rules/backup-schedules.ts';
+import { restoreRequest } from '../../core/rules/restore.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
 import { settingsRequest } from '../../core/rules/settings.ts';
 import type {
@@ -59,6 +61,8 @@ import type {
   ReadmitRequest,
   RedeemReply,
   RedeemRequest,
+  RestoreReply,
+  RestoreRequest,
   ServerStatus,
   SessionsReply,
   SessionsRequest,
@@ -129,6 +133,7 @@ export interface AdminHandlers {
   settings(request: SettingsRequest): Promise<SettingsReply>;
   sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
   evict(request: EvictRequest): Promise<DoneReply>;
+  restore(request: RestoreRequest): Promise<RestoreReply>;
   bootstrap(request: BootstrapRequest): Promise<BootstrapReply>;
 }
 
@@ -383,6 +388,12 @@ export class GrpcServer {
           ({ session }) => ({ action: 'session.evict', target: String(session) }),
           handlers.evict,
         ),
+      ),
+      manageRestore: unary(
+        admit,
+        ({ ask }) => (ask?.$case === 'save' ? 'saveSettings' : 'restore'),
+        restoreRequest,
+        audited(audit, restoreDeed, handlers.restore),
       ),
       bootstrap: unary(admit, 'bootstrap', bootstrapRequest, handlers.bootstrap),
     });

@@ -12,6 +12,8 @@ import type {
   GarbageOfCluster,
   GraceStatus,
   MirrorStatus,
+  RestoreReply,
+  RestoreRequest,
   ServerLevel,
   SessionsReply,
   SessionsRequest,
@@ -34,6 +36,7 @@ import type { ClientConnection } from './admin/list-clients.ts';
 import { listSessions } from './admin/list-sessions.ts';
 import { manageAsJob } from './admin/manage-block-nodes.ts';
 import { manageClients } from './admin/manage-clients.ts';
+import { manageRestore } from './admin/manage-restore.ts';
 import { tierStatuses } from './admin/manage-tiers.ts';
 import { raiseLevel } from './admin/raise-level.ts';
 import { readPoint } from './handlers/read-point.ts';
@@ -374,6 +377,11 @@ export class MetaServer {
   /** The sessions that `asker` may know of. Rejects only with unexpected errors. */
   sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
     return leaderReply(this.#c.replica, () => listSessions(this.#leading(), request, asker));
+  }
+
+  /** A refusal is an answer, so it rejects only with unexpected errors. */
+  restore(request: RestoreRequest): Promise<RestoreReply> {
+    return leaderReply(this.#c.replica, () => manageRestore(this.#leading(), request));
   }
 
   /** Ends the session of a silent client. Throws FsError, and what Replica.propose throws. */

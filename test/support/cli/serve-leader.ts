@@ -41,6 +41,7 @@ export async function serveAsLeader(
     alerts: unexpected,
     settings: unexpected,
     evict: unexpected,
+    restore: unexpected,
     bootstrap: unexpected,
     ...handlers,
   });

@@ -61,7 +61,13 @@ export class MemoryReplica implements Replica {
   }
 
   /** The first entry of a cluster. */
-  init(clusterId = 'c1', replicas = 3, level: number = LEVEL_MAX, identity?: string): void {
+  init(
+    clusterId = 'c1',
+    replicas = 3,
+    level: number = LEVEL_MAX,
+    identity?: string,
+    isRestored = false,
+  ): void {
     this.machine.apply({
       body: {
         $case: 'initCluster',
@@ -71,6 +77,7 @@ export class MemoryReplica implements Replica {
           formatVersion: rowsVersionOf(level),
           time: { sec: 1, nsec: 0 },
           identity,
+          restored: isRestored ? { id: 'restored', nextIno: 0 } : undefined,
         },
       },
     });

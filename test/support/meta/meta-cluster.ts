@@ -62,6 +62,8 @@ export class MetaCluster {
       /** These two are for a second cluster. */
       readonly timers?: VirtualTimers;
       readonly identity?: string;
+      /** It waits to be filled from a backup. */
+      readonly isRestored?: boolean;
     } = {},
   ) {
     this.timers = options.timers ?? new VirtualTimers();
@@ -81,7 +83,7 @@ export class MetaCluster {
     this.members = Array.from({ length: options.members ?? 3 }, (_, i) => this.#member(`s${i + 1}`));
     const all = this.members.map(({ replica, address }) => ({ id: replica.id, address, voter: true }));
     for (const { replica } of this.members) replica.memberList = all;
-    this.members[0]?.replica.init(undefined, undefined, options.level, options.identity);
+    this.members[0]?.replica.init(undefined, undefined, options.level, options.identity, options.isRestored);
     this.elect(0);
   }
 

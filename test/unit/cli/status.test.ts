@@ -51,6 +51,7 @@ async function serve(
     alerts: unexpected,
     settings: unexpected,
     evict: unexpected,
+    restore: unexpected,
     bootstrap: unexpected,
   });
   address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;

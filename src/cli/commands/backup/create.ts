@@ -1,6 +1,9 @@
+import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
 import { withFiles } from '../../../admin/file-session.ts';
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
-import { createBackup, originOf } from '../../../backup/create.ts';
+import { fetchSettings } from '../../../admin/restore/cluster-settings.ts';
+import { succeededEpochs } from '../../../admin/restore/take-over.ts';
+import { type CreateComponents, createBackup, originOf } from '../../../backup/create.ts';
 import { type Backup, readManifests, timeOf } from '../../../backup/manifests.ts';
 import { checkClaim, checkOwner, type Marker, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
@@ -26,7 +29,7 @@ import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { markerOf, type Place, refuseMachine, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
 
-type PlanFlags = KeepFlags & Pick<CreateFlags, 'path' | 'existing' | 'adopt' | 'allowStale'>;
+type PlanFlags = KeepFlags & ClusterFlags & Pick<CreateFlags, 'path' | 'existing' | 'adopt' | 'allowStale'>;
 
 export async function runCreate(typed: string, flags: CreateFlags, everyLacksUnit: boolean): Promise<void> {
   const path = textOfNames(await atPath(flags.path, namesOf(flags.path)));
@@ -102,7 +105,7 @@ export async function planOf(
   await checkClaim(place.store, components.cluster, adopts);
   const { backups } = await readManifests(place.store);
   const origin = await originOf(components, directory);
-  if (!adopts) checkOwner(backups, origin);
+  if (!adopts) checkOwner(backups, origin, components.succeeds);
   const retention = new Retention({ ...keeping, onlyPath: flags.path, onlyOrigin: origin }, Date.now());
   return { removed: retention.removedAfter(backups, origin), marker: components.cluster };
 }
@@ -168,7 +171,7 @@ async function createAndPrune(
 }
 
 /** The backup is good even if this fails. */
-async function tellCluster({ meta }: TreeClient, backup: Backup, signal: AbortSignal): Promise<void> {
+export async function tellCluster({ meta }: TreeClient, backup: Backup, signal: AbortSignal): Promise<void> {
   const { path, sums: { files = 0, bytes = 0 } = {} } = backup;
   await meta.versions.noteBackup({ path, timeMs: timeOf(backup), files, bytes }, signal).catch((error) => {
     warn(printable(`ringfs status may not show this backup: ${asFsError(error).message}`));
@@ -178,11 +181,22 @@ async function tellCluster({ meta }: TreeClient, backup: Backup, signal: AbortSi
 const seesOnlyPart = ({ rights }: TreeClient): boolean =>
   rights !== undefined && (rights.subtree !== undefined || identityOfClient(rights) !== undefined);
 
+/** What only the key of the cluster adds to a backup. Throws CliError. */
+async function ofAdministrator(
+  flags: PlanFlags,
+): Promise<Pick<CreateComponents, 'succeeds' | 'readSettings'>> {
+  const cluster = clientOf(flags);
+  const leader = await cluster.leaderStatus();
+  const readSettings = flags.path === '/' ? () => fetchSettings(cluster, leader) : undefined;
+  return { succeeds: succeededEpochs(leader), readSettings };
+}
+
 async function prepare(
   place: Place,
   client: TreeClient,
-  { path, adopt, allowStale }: PlanFlags,
+  flags: PlanFlags,
 ): Promise<Parameters<typeof createBackup>> {
+  const { path, adopt, allowStale } = flags;
   const { meta, blocks } = client;
   const attr = await atPath(
     path,
@@ -204,6 +218,7 @@ async function prepare(
       cluster: { identity, contentKey, epoch },
       addresses: members.flatMap(({ address }) => address || []),
       sourceTimeMs: await sourceTimeOf(client, allowStale),
+      ...(client.rights === undefined && (await ofAdministrator(flags))),
       fetch: (id) => blocks.getStored(id),
       blocks,
       trims: path !== '/' || seesOnlyPart(client),

@@ -11,6 +11,7 @@ export const jsonOf = (backup: Backup) => ({
   time: new Date(timeOf(backup)),
   path: backup.path,
   omittedFiles: backup.omittedFiles,
+  hasSettings: backup.settingsDigest !== undefined,
   ...(backup.sums ?? { files: 0, directories: 0, bytes: 0 }),
 });
 

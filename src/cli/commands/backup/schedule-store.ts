@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
 import { BACKUPS } from '../../../admin/settings/backup-schedules.ts';
@@ -7,6 +8,7 @@ import type { BackupPlan, BackupRecords, BackupSchedules } from '../../../gen/ri
 import { isBucketUrl } from '../../../text/bucket-url.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { numbered } from '../../../text/output.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
 import { timeOfDayText } from '../../../text/time-of-day.ts';
 
 /** Its time limit begins with this call. Throws CliError. */
@@ -16,6 +18,19 @@ export const schedulesOf = (flags: ClusterFlags): SettingStore<BackupSchedules, 
 /** The one spelling that names the schedule of a place. */
 export const placeNameOf = (typed: string): string =>
   isBucketUrl(typed) ? typed.replace(/^s3/i, 's3').replace(/\/+$/, '') : path.resolve(parseLocalPath(typed));
+
+/** Needs root. It warns of a failure. */
+export function giveToServer(
+  place: string,
+  { uid, gid }: Readonly<Record<'uid' | 'gid', number | undefined>>,
+): void {
+  const { status, stderr } = spawnSync('chown', ['-R', `${uid}:${gid}`, '--', `${place}/`], {
+    encoding: 'utf8',
+  });
+  if (status !== 0) {
+    warn(printable(`could not give ${place} to the user of the server: ${stderr?.split('\n')[0]}`));
+  }
+}
 
 export function planText(plan: BackupPlan): string {
   const { keepDaily, keepWeekly, keepMonthly, verifyDays } = plan;

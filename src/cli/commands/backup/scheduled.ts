@@ -1,19 +1,24 @@
 /** The commands for the backups that the cluster makes by itself. */
 
-import type { ClusterFlags } from '../../../admin/discovery/find-servers.ts';
+import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
 import { failuresText } from '../../../admin/health/backup-report.ts';
 import { backupsShown, recordOf, withRecord } from '../../../admin/settings/backup-schedules.ts';
 import { dueMs } from '../../../core/backups/rounds.ts';
+import { holdsServices, TAKE_OVER } from '../../../core/namespace/restoration.ts';
 import type { BackupShown } from '../../../gen/ringfs/v1/backup_schedules.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { didOrWould, dryRunJson, report } from '../../../text/output.ts';
-import { printable } from '../../../text/terminal-text.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
 import { placeNameOf, planText, schedulesOf } from './schedule-store.ts';
 
 const POLL_INTERVAL_MS = 500;
 const LOCKED = 'this key does not open the schedules of the backups';
+const HELD = 'this cluster was restored and may be a drill, so it makes no scheduled backups';
+
+const isOnHold = async (flags: ClusterFlags): Promise<boolean> =>
+  holdsServices((await clientOf(flags).leaderStatus()).restore);
 
 async function shownOf(flags: ClusterFlags, typed?: string): Promise<BackupShown[]> {
   const { schedules, isLocked } = backupsShown(await schedulesOf(flags).read());
@@ -45,6 +50,7 @@ export async function runSchedules(flags: ClusterFlags): Promise<void> {
     { schedules },
     schedules.length === 0 ? ['no backup is scheduled'] : schedules.flatMap(linesOf),
   );
+  if (schedules.length > 0 && (await isOnHold(flags))) warn(`${HELD}\n  ${TAKE_OVER}`);
 }
 
 export async function runUnschedule(typed: string, flags: ClusterFlags): Promise<void> {
@@ -68,6 +74,7 @@ export async function runUnschedule(typed: string, flags: ClusterFlags): Promise
 export async function runNow(typed: string | undefined, flags: ClusterFlags): Promise<void> {
   const places = (await shownOf(flags, typed)).map(({ plan }) => plan!.place);
   if (places.length === 0) throw new CliError('no backup is scheduled', 'see: ringfs backup schedule --help');
+  if (await isOnHold(flags)) throw new CliError(HELD, TAKE_OVER);
   await schedulesOf(flags).change(async ({ settings, state }) => ({
     settings,
     state: places.map((place) => ({ ...recordOf(state, place), isWanted: true })).reduce(withRecord, state),

@@ -44,7 +44,13 @@ export interface Place extends LockComponents {
   readonly folder: string | undefined;
 }
 
-function storeAt(place: string, flags: PlaceFlags & S3WriteOptions): Pick<Place, 'store' | 'folder'> {
+/** The flags that say how a place is reached. */
+type ReachFlags = Pick<
+  PlaceFlags,
+  'endpoint' | 'region' | 'profile' | 'scratch' | 'retryFor' | 'passwordFile'
+>;
+
+function storeAt(place: string, flags: ReachFlags & S3WriteOptions): Pick<Place, 'store' | 'folder'> {
   if (isBucketUrl(place)) {
     const options = { ...flags, patienceMs: flags.retryFor * 1000 };
     return { store: new S3Store(bucketOf(place, flags), options), folder: undefined };
@@ -101,7 +107,7 @@ export function passwordOf({ passwordFile }: Pick<PlaceFlags, 'passwordFile'>): 
 /** Runs `work` with a directory or a bucket. A signal aborts it. Throws CliError. */
 export async function withPlace<T>(
   place: string,
-  flags: PlaceFlags & { readonly password?: string | undefined },
+  flags: ReachFlags & { readonly password?: string | undefined },
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
   const password = flags.password ?? passwordOf(flags);

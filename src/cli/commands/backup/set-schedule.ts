@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { clientOf } from '../../../admin/discovery/find-servers.ts';
@@ -29,7 +28,7 @@ import type { ScheduleFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { checkPlace, planOf } from './create.ts';
 import { jsonOf, textOf } from './report.ts';
-import { placeNameOf, planText, schedulesOf } from './schedule-store.ts';
+import { giveToServer, placeNameOf, planText, schedulesOf } from './schedule-store.ts';
 import { passwordOf, withPlace } from './session.ts';
 
 /** A server ends its check first, so that it can say why. */
@@ -169,12 +168,7 @@ async function checkServers(schedule: BackupSchedule, flags: ScheduleFlags): Pro
   if (schedule.bucket !== undefined || failure === undefined || process.getuid?.() !== 0) return checks;
   // Another owner has a meaning, such as the user of a server on another machine.
   if (![0, uid].includes(statSync(place).uid)) return checks;
-  const { status, stderr } = spawnSync('chown', ['-R', `${uid}:${gid}`, '--', `${place}/`], {
-    encoding: 'utf8',
-  });
-  if (status !== 0) {
-    warn(printable(`could not give ${place} to the user of the server: ${stderr?.split('\n')[0]}`));
-  }
+  giveToServer(place, { uid, gid });
   return await checkAll();
 }
 

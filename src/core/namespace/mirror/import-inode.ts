@@ -26,8 +26,8 @@ const VERSIONS_PER_INDEX = 1024;
 export const IMPORT_INDEX_MAX = 2 ** 53 / VERSIONS_PER_INDEX - 2 ** 32;
 
 /**
- * The inode for a new entry of a standby, under the number that it has at the source. It is made,
- * or gets a further name, or stops being an orphan. Throws FsError.
+ * The inode for a new entry of a standby or a restored cluster, under the number that it has at the
+ * source. It is made, or gets a further name, or stops being an orphan. Throws FsError.
  */
 export function importInode(ctx: CommitContext, wanted: Attr, btime: Time): Attr {
   const { ino, parent } = wanted;

@@ -20,13 +20,15 @@ import type { Attr, MakeNode, OpResult, Unnamed } from '../../../gen/ringfs/v1/n
 import { type CommitContext, fail } from '../context.ts';
 import { takeIno } from '../counters.ts';
 import { useReservedIno } from '../delegations.ts';
-import { dentryKey, inodeKey } from '../keys.ts';
+import { CLUSTER_KEY, dentryKey, inodeKey } from '../keys.ts';
 import { LINK_COUNT_MAX } from '../limits.ts';
 import { importInode } from '../mirror/import-inode.ts';
 import { mirrorOf } from '../mirror/row.ts';
 import { lastIn } from '../names.ts';
 import { type NameOperation, NONE } from '../operation.ts';
 import { inheritAcl } from '../posix-acl.ts';
+import { isFilling } from '../restoration.ts';
+import { CLUSTER } from '../rows.ts';
 import { readAcl, writeAcl } from '../xattrs.ts';
 
 const TYPES: ReadonlySet<number> = new Set([S_IFREG, S_IFDIR, S_IFLNK, S_IFIFO, S_IFCHR, S_IFBLK, S_IFSOCK]);
@@ -46,12 +48,15 @@ function apply(ctx: CommitContext, op: MakeNode): OpResult {
   const directory = isDirectory(op);
   if (directory && parent.nlink >= LINK_COUNT_MAX) fail('EMLINK');
 
-  const isImport = op.imported !== undefined && mirrorOf(ctx.rows).writer === ctx.session;
+  const isImport = op.imported !== undefined && mayImport(ctx);
   const attr = isImport ? imported(ctx, op, parent) : made(ctx, op, parent);
   ctx.putDentry(parentIno, op.name, attr);
   ctx.updateDirectory(parentIno, 1, directory ? 1 : 0);
   return { ino: attr.ino, offset: 0 };
 }
+
+const mayImport = ({ rows, session }: CommitContext): boolean =>
+  mirrorOf(rows).writer === session || isFilling(rows.read(CLUSTER_KEY, CLUSTER));
 
 function made(ctx: CommitContext, op: MakeNode, parent: Attr): Attr {
   const attr = newInode(ctx, op, parent, inoFor(ctx, op));

@@ -29,6 +29,8 @@ import {
   Time,
 } from "./namespace.ts";
 import { RaftAdmission } from "./raft.ts";
+import { AdvanceRestore, RestoreStatus } from "./restoration.ts";
+import { SavedSettings } from "./saved_settings.ts";
 import { Setting } from "./settings.ts";
 import { Tier } from "./tiers.ts";
 
@@ -373,6 +375,10 @@ export interface ServerStatus {
   /** the same; absent below level 6 */
   lastBackups?:
     | LastBackups
+    | undefined;
+  /** role meta; absent unless the cluster was restored from a backup */
+  restore?:
+    | RestoreStatus
     | undefined;
   /** the present or last repair of its replica */
   metadataRepair?: MetadataRepair | undefined;
@@ -905,6 +911,37 @@ export interface SettingsState {
     | undefined;
   /** for `replace`; false if the row had another version */
   isReplaced: boolean;
+}
+
+/** The requests of a backup of the whole cluster, and of its restore. Only the leader answers. */
+export interface RestoreRequest {
+  ask:
+    | { $case: "save"; value: SaveSettings }
+    | //
+    /** only while the cluster is filled */
+    { $case: "load"; value: SavedSettings }
+    | { $case: "advance"; value: AdvanceRestore }
+    | undefined;
+}
+
+export interface SaveSettings {
+}
+
+export interface RestoreReply {
+  result: { $case: "state"; value: RestoreAnswer } | //
+  /** the leader; empty if it is unknown */
+  { $case: "notLeader"; value: ServerAddress } | //
+  /** the reason, for people */
+  { $case: "refused"; value: string } | undefined;
+}
+
+export interface RestoreAnswer {
+  /** for `save`; without the clients, which ManageClients lists */
+  saved?:
+    | SavedSettings
+    | undefined;
+  /** for `load`: each refused setting with the reason, for people */
+  leftOut: string[];
 }
 
 /** A client revokes the key of this connection. It is done too if that key has ended before. */
@@ -2736,6 +2773,7 @@ function createBaseServerStatus(): ServerStatus {
     tiers: [],
     mirror: undefined,
     lastBackups: undefined,
+    restore: undefined,
     metadataRepair: undefined,
     ownHealth: undefined,
     findings: undefined,
@@ -2840,6 +2878,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.lastBackups !== undefined) {
       LastBackups.encode(message.lastBackups, writer.uint32(1522).fork()).join();
+    }
+    if (message.restore !== undefined) {
+      RestoreStatus.encode(message.restore, writer.uint32(1842).fork()).join();
     }
     if (message.metadataRepair !== undefined) {
       MetadataRepair.encode(message.metadataRepair, writer.uint32(1378).fork()).join();
@@ -3125,6 +3166,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.lastBackups = LastBackups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 230: {
+            if (tag !== 1842) {
+              break;
+            }
+
+            message.restore = RestoreStatus.decode(reader, reader.uint32());
             continue;
           }
           case 172: {
@@ -6846,6 +6895,238 @@ export const SettingsState: MessageFns<SettingsState> = {
             }
 
             message.isReplaced = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRestoreRequest(): RestoreRequest {
+  return { ask: undefined };
+}
+
+export const RestoreRequest: MessageFns<RestoreRequest> = {
+  encode(message: RestoreRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.ask?.$case) {
+      case "save":
+        SaveSettings.encode(message.ask.value, writer.uint32(10).fork()).join();
+        break;
+      case "load":
+        SavedSettings.encode(message.ask.value, writer.uint32(18).fork()).join();
+        break;
+      case "advance":
+        AdvanceRestore.encode(message.ask.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoreRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoreRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ask = { $case: "save", value: SaveSettings.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.ask = { $case: "load", value: SavedSettings.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.ask = { $case: "advance", value: AdvanceRestore.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSaveSettings(): SaveSettings {
+  return {};
+}
+
+export const SaveSettings: MessageFns<SaveSettings> = {
+  encode(_: SaveSettings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SaveSettings {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSaveSettings();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRestoreReply(): RestoreReply {
+  return { result: undefined };
+}
+
+export const RestoreReply: MessageFns<RestoreReply> = {
+  encode(message: RestoreReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "state":
+        RestoreAnswer.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoreReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoreReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "state", value: RestoreAnswer.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRestoreAnswer(): RestoreAnswer {
+  return { saved: undefined, leftOut: [] };
+}
+
+export const RestoreAnswer: MessageFns<RestoreAnswer> = {
+  encode(message: RestoreAnswer, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.saved !== undefined) {
+      SavedSettings.encode(message.saved, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.leftOut) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoreAnswer {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoreAnswer();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.saved = SavedSettings.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.leftOut.push(reader.string());
             continue;
           }
         }

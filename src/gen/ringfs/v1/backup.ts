@@ -8,6 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Milestone } from "./descent.ts";
 import { Attr, Extent, Time } from "./namespace.ts";
+import { SavedSettings } from "./saved_settings.ts";
 
 export interface BackupManifest {
   time:
@@ -22,7 +23,7 @@ export interface BackupManifest {
   epoch: string;
   /** a log index that is not later than the backup; 0: it is no base */
   baseMoment: number;
-  /** has one entry: the directory */
+  /** its first entry is the directory; a second one has the settings of the cluster */
   page: Uint8Array;
   sums:
     | BackupSums
@@ -46,7 +47,11 @@ export interface BackupManifest {
     | boolean
     | undefined;
   /** of the names of all bundles in `indexes`; absent in a small place */
-  bundlesDigest?: number | undefined;
+  bundlesDigest?:
+    | number
+    | undefined;
+  /** SHA-256 of its SavedSettings, hexadecimal; absent: it has none */
+  settingsDigest?: string | undefined;
 }
 
 export interface BackupSums {
@@ -63,6 +68,8 @@ export interface BackupPage {
   /** by offset */
   extents: Extent[];
   xattrs: BackupXattr[];
+  /** a part of them */
+  settings?: SavedSettings | undefined;
 }
 
 export interface BackupEntry {
@@ -143,6 +150,7 @@ function createBaseBackupManifest(): BackupManifest {
     subtree: "",
     trimmed: undefined,
     bundlesDigest: undefined,
+    settingsDigest: undefined,
   };
 }
 
@@ -198,6 +206,9 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     if (message.bundlesDigest !== undefined) {
       writer.uint32(136).uint32(message.bundlesDigest);
+    }
+    if (message.settingsDigest !== undefined) {
+      writer.uint32(162).string(message.settingsDigest);
     }
     return writer;
   },
@@ -351,6 +362,14 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             message.bundlesDigest = reader.uint32();
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.settingsDigest = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -433,7 +452,7 @@ export const BackupSums: MessageFns<BackupSums> = {
 };
 
 function createBaseBackupPage(): BackupPage {
-  return { entries: [], extents: [], xattrs: [] };
+  return { entries: [], extents: [], xattrs: [], settings: undefined };
 }
 
 export const BackupPage: MessageFns<BackupPage> = {
@@ -446,6 +465,9 @@ export const BackupPage: MessageFns<BackupPage> = {
     }
     for (const v of message.xattrs) {
       BackupXattr.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.settings !== undefined) {
+      SavedSettings.encode(message.settings, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -485,6 +507,14 @@ export const BackupPage: MessageFns<BackupPage> = {
             }
 
             message.xattrs.push(BackupXattr.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.settings = SavedSettings.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -9,6 +9,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
 import { ChangeMirror } from "./mirror.ts";
+import { AdvanceRestore } from "./restoration.ts";
 import { Setting } from "./settings.ts";
 import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
@@ -225,7 +226,10 @@ export interface MakeNode {
   unnamed?:
     | Unnamed
     | undefined;
-  /** From the writer of a standby: the time of birth. `ino` is then the number at the source. */
+  /**
+   * From the writer of a standby, and in a cluster that is filled from a backup: the time of birth.
+   * `ino` is then the number at the source.
+   */
   imported?: Time | undefined;
 }
 
@@ -738,6 +742,7 @@ export interface Command {
     | { $case: "noteReads"; value: NoteReads }
     | { $case: "changeRights"; value: ChangeRights }
     | { $case: "changeSetting"; value: Setting }
+    | { $case: "advanceRestore"; value: AdvanceRestore }
     | undefined;
 }
 
@@ -1384,7 +1389,11 @@ export interface InitCluster {
     | string
     | undefined;
   /** retention of the root directory; from level 3 on */
-  keepSeconds?: number | undefined;
+  keepSeconds?:
+    | number
+    | undefined;
+  /** Level 7: the cluster is to be filled from a backup. `identity` is that of its original. */
+  restored?: BeginEpoch | undefined;
 }
 
 function createBaseAttr(): Attr {
@@ -6106,6 +6115,9 @@ export const Command: MessageFns<Command> = {
       case "changeSetting":
         Setting.encode(message.body.value, writer.uint32(1130).fork()).join();
         break;
+      case "advanceRestore":
+        AdvanceRestore.encode(message.body.value, writer.uint32(1202).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6545,6 +6557,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "changeSetting", value: Setting.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 150: {
+            if (tag !== 1202) {
+              break;
+            }
+
+            message.body = { $case: "advanceRestore", value: AdvanceRestore.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -11465,6 +11485,7 @@ function createBaseInitCluster(): InitCluster {
     contentKey: undefined,
     identity: undefined,
     keepSeconds: undefined,
+    restored: undefined,
   };
 }
 
@@ -11496,6 +11517,9 @@ export const InitCluster: MessageFns<InitCluster> = {
     }
     if (message.keepSeconds !== undefined) {
       writer.uint32(72).uint32(message.keepSeconds);
+    }
+    if (message.restored !== undefined) {
+      BeginEpoch.encode(message.restored, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -11583,6 +11607,14 @@ export const InitCluster: MessageFns<InitCluster> = {
             }
 
             message.keepSeconds = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.restored = BeginEpoch.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -16,6 +16,7 @@ import {
   Retention,
   Time,
 } from "./namespace.ts";
+import { Restoration } from "./restoration.ts";
 
 /** Identity of the cluster. */
 export interface ClusterRow {
@@ -44,7 +45,11 @@ export interface ClusterRow {
     | number
     | undefined;
   /** The next inode number when the level was raised to 7. Absent if the cluster began there. */
-  firstGuardedIno?: number | undefined;
+  firstGuardedIno?:
+    | number
+    | undefined;
+  /** absent unless it was restored from a backup. Level 7. */
+  restoration?: Restoration | undefined;
 }
 
 /** The history of a cluster since its last restore or forced recovery. */
@@ -331,6 +336,7 @@ function createBaseClusterRow(): ClusterRow {
     garbageHold: undefined,
     votersGoal: undefined,
     firstGuardedIno: undefined,
+    restoration: undefined,
   };
 }
 
@@ -368,6 +374,9 @@ export const ClusterRow: MessageFns<ClusterRow> = {
     }
     if (message.firstGuardedIno !== undefined) {
       writer.uint32(88).uint64(message.firstGuardedIno);
+    }
+    if (message.restoration !== undefined) {
+      Restoration.encode(message.restoration, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -471,6 +480,14 @@ export const ClusterRow: MessageFns<ClusterRow> = {
             }
 
             message.firstGuardedIno = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.restoration = Restoration.decode(reader, reader.uint32());
             continue;
           }
         }

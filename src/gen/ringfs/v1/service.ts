@@ -38,6 +38,8 @@ import {
   ReadmitRequest,
   RedeemReply,
   RedeemRequest,
+  RestoreReply,
+  RestoreRequest,
   RevokeOwnKeyRequest,
   ServerStatus,
   SessionsReply,
@@ -316,6 +318,15 @@ export const AdminService = {
     responseSerialize: (value: DoneReply): Buffer => Buffer.from(DoneReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): DoneReply => DoneReply.decode(value),
   },
+  manageRestore: {
+    path: "/ringfs.v1.Admin/ManageRestore" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RestoreRequest): Buffer => Buffer.from(RestoreRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RestoreRequest => RestoreRequest.decode(value),
+    responseSerialize: (value: RestoreReply): Buffer => Buffer.from(RestoreReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RestoreReply => RestoreReply.decode(value),
+  },
   bootstrap: {
     path: "/ringfs.v1.Admin/Bootstrap" as const,
     requestStream: false as const,
@@ -347,5 +358,6 @@ export interface AdminServer extends UntypedServiceImplementation {
   manageSettings: handleUnaryCall<SettingsRequest, SettingsReply>;
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
   evict: handleUnaryCall<EvictRequest, DoneReply>;
+  manageRestore: handleUnaryCall<RestoreRequest, RestoreReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;
 }

@@ -3,6 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
 import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
 import { hasPieces, knowsPieces, LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
+import { FINISH_RESTORE, isFilling, RESTORER, STILL_FILLING } from '../../../core/namespace/restoration.ts';
 import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
@@ -32,6 +33,22 @@ export function checkRelease(hello: Hello, cluster: ClusterRow | undefined): voi
   if (!knowsPieces(hello) && hasPieces(cluster)) {
     throw new FsError('EPROTO', 'this encrypted cluster needs RingFS 0.5.0 or later: upgrade this client');
   }
+}
+
+/**
+ * Throws WrongClusterError while a restore fills the cluster, except for that restore and for the
+ * observers of servers and operators. A client's key is not judged yet, so its mount only waits.
+ */
+export function checkRestored(
+  hello: Hello,
+  cluster: ClusterRow | undefined,
+  who: Principal | undefined,
+): void {
+  if (!isFilling(cluster)) return;
+  // The name of a mount ends with its path.
+  const isRestorer = hello.client.endsWith(`:${RESTORER}`) && !hello.client.includes('/');
+  if (who?.role !== 'client' && (hello.observer || isRestorer)) return;
+  throw new WrongClusterError(`${STILL_FILLING}; ${FINISH_RESTORE}`);
 }
 
 const MISMATCHES: Readonly<Record<Mismatch, string>> = {

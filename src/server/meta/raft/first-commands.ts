@@ -1,7 +1,7 @@
 import type { Instant } from '../../../base/instant.ts';
 import type { Random } from '../../../base/random.ts';
 import { awaitsEpoch, drawId, newEpoch } from '../../../core/namespace/identity.ts';
-import { LEVEL_MIN, levelOf, rowsVersionOf } from '../../../core/namespace/level.ts';
+import { LEVEL, LEVEL_MIN, levelOf, rowsVersionOf } from '../../../core/namespace/level.ts';
 import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 
@@ -16,6 +16,8 @@ export interface NewClusterOptions {
   readonly contentKey?: string | undefined;
   /** The retention of the root directory. Undefined: no history. */
   readonly keepSeconds?: number | undefined;
+  /** The identity of the cluster whose backup is to fill this one. */
+  readonly restores?: string | undefined;
 }
 
 /**
@@ -25,7 +27,7 @@ export interface NewClusterOptions {
  */
 export function firstCommands(
   cluster: ClusterRow | undefined,
-  { clusterId, replicas, rootOwner, contentKey, keepSeconds }: NewClusterOptions,
+  { clusterId, replicas, rootOwner, contentKey, keepSeconds, restores }: NewClusterOptions,
   { level, random, time }: { readonly level: number; readonly random: Random; readonly time: Instant },
 ): Command['body'][] {
   if (cluster !== undefined) {
@@ -38,5 +40,12 @@ export function firstCommands(
   const identity = drawId(random);
   const formatVersion = rowsVersionOf(Math.max(level, LEVEL_MIN));
   const value = { clusterId, time, replicas, formatVersion, contentKey, identity, keepSeconds, ...owner };
-  return [{ $case: 'initCluster', value }];
+  // The backup has the retention, and the steps of the restore need no history.
+  const ofRestore = restores !== undefined && {
+    identity: restores,
+    restored: newEpoch(random, time),
+    formatVersion: rowsVersionOf(Math.max(level, LEVEL.restores)),
+    keepSeconds: undefined,
+  };
+  return [{ $case: 'initCluster', value: { ...value, ...ofRestore } }];
 }

@@ -27,12 +27,20 @@ import type {
   Reclaimed,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, KnownCluster, NoteReads } from '../../../gen/ringfs/v1/namespace.ts';
+import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { RecallCredit } from '../../../gen/ringfs/v1/usage.ts';
 import type { Audit, AuditPeer } from '../../../ports/audit.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../../../ports/rpc.ts';
 import { AccessError, RevokedError } from '../access/access-error.ts';
-import { checkCluster, checkHistory, checkRelease, helloReply, sessionOf } from '../handlers/hello.ts';
+import {
+  checkCluster,
+  checkHistory,
+  checkRelease,
+  checkRestored,
+  helloReply,
+  sessionOf,
+} from '../handlers/hello.ts';
 import { openInodesReply } from '../handlers/open-inodes-reply.ts';
 import { pingObserver, pingSession } from '../handlers/ping.ts';
 import { recallAck } from '../handlers/recall-ack.ts';
@@ -336,7 +344,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     const cluster = await server.cluster();
     checkRelease(hello, cluster);
     checkCluster(hello, cluster);
-    await this.#identify(hello);
+    await this.#identify(hello, cluster);
     // A relay that is opened now would never be closed, and its hello would take the session.
     this.#checkOpen();
     this.#endRelay();
@@ -378,12 +386,13 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
    * Finds out who says hello. Throws FsError EACCES if that client was revoked, or never added. A
    * follower may not know a new client yet, so it sends the client to the leader.
    */
-  async #identify(hello: Hello): Promise<void> {
+  async #identify(hello: Hello, cluster: ClusterRow | undefined): Promise<void> {
     const { peer, server } = this.#c;
     if (peer.principal?.role === 'server' && hello.principal !== undefined) {
       this.#carried = principalOf(hello.principal);
     }
     const { principal } = this;
+    checkRestored(hello, cluster, principal);
     if (principal?.role !== 'client') return;
     if (this.#rights === undefined) await server.clients.refresh();
     if (this.#rights !== undefined) return;

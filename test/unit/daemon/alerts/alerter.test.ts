@@ -15,6 +15,8 @@ import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key
 import { NotLeaderError, type Replica } from '../../../../src/server/meta/replica/replica.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { NamespaceFixture } from '../../../support/namespace/namespace-fixture.ts';
+import type { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
+import { restoredMachine } from '../../../support/namespace/restored-machine.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const IDS = ['s1', 's2', 's3'];
@@ -22,8 +24,8 @@ const MAIL = { server: 'smtp://mail', password: '', from: 'a@b', to: ['a@b'] };
 const newKey = () => formatClusterKey(randomBytes(32));
 
 /** Three alerters on one state, in virtual time. */
-function site(formatVersion = NAMESPACE_VERSIONS.newest) {
-  const { machine } = new NamespaceFixture({}, undefined, formatVersion);
+function site(formatVersion = NAMESPACE_VERSIONS.newest, begun?: NamespaceMachine) {
+  const { machine } = new NamespaceFixture({}, begun, formatVersion);
   const timers = new VirtualTimers();
   const now = {
     leader: 's1' as string | null,
@@ -121,6 +123,16 @@ describe('the alerts of a cluster', () => {
     assert.deepEqual(await after(20), []);
     Object.assign(now, { down: [], risks: [] });
     assert.deepEqual(await after(20), ['s3 mail RingFS: all is well again']);
+  });
+
+  it('wait in a restored cluster until it has taken over', async () => {
+    const { machine, takeOver } = restoredMachine();
+    const { now, ask, after } = site(undefined, machine);
+    await ask({ $case: 'set', value: { mail: MAIL } });
+    now.down = ['s3'];
+    assert.deepEqual(await after(20), ['s1 mail RingFS: a test of the alerts, from s1']);
+    takeOver();
+    assert.deepEqual(await after(20), ['s1 mail RingFS: s3 at s3 does not answer']);
   });
 
   it('come from the first server that is left without a leader', async () => {

@@ -17,6 +17,8 @@ import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key
 import type { Replica } from '../../../../src/server/meta/replica/replica.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { NamespaceFixture } from '../../../support/namespace/namespace-fixture.ts';
+import type { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
+import { restoredMachine } from '../../../support/namespace/restored-machine.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const IDS = ['s1', 's2', 's3'];
@@ -29,8 +31,8 @@ const SCHEDULE = { plan: PLAN, bucket: BUCKET, password: 'PASSWORD' };
 const FULL = { hasMade: false, failure: { reason: 'full', advice: 'make room' } };
 
 /** Three servers on one state, in virtual time. Each command takes a minute. */
-async function site() {
-  const { machine } = new NamespaceFixture({}, undefined, NAMESPACE_VERSIONS.newest);
+async function site(begun?: NamespaceMachine) {
+  const { machine } = new NamespaceFixture({}, begun, NAMESPACE_VERSIONS.newest);
   const timers = new VirtualTimers();
   timers.skipTurns();
   let wrap = ClusterKey.parse(formatClusterKey(randomBytes(32))).settingsWrap;
@@ -100,6 +102,14 @@ describe('scheduled backups', () => {
     assert.deepEqual(await after(45), ['s1 verify']);
     assert.deepEqual(await after(10), ['s1 create', 's1 verify']);
     assert.deepEqual(await risks(), []);
+  });
+
+  it('wait in a restored cluster until it has taken over', async () => {
+    const { machine, takeOver } = restoredMachine();
+    const { after } = await site(machine);
+    assert.deepEqual(await after(5), []);
+    takeOver();
+    assert.deepEqual(await after(5), ['s1 create', 's1 verify']);
   });
 
   it('go to another server if theirs is gone, and stay there', async () => {

@@ -43,6 +43,7 @@ describe('a dump over gRPC', () => {
       alerts: unused,
       settings: unused,
       evict: unused,
+      restore: unused,
       bootstrap: unused,
     };
     server.addAdmin({ ...others, dump: () => open() });
