@@ -139,7 +139,9 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
   const isMember = servers.some(
     ({ raft }) => raft?.role === 'leader' && raft.peers.some((peer) => peer.id === id),
   );
-  const advice = `start it with the role block; if it is lost for good: ringfs ${isMember ? 'cluster' : 'node'} remove ${id}`;
+  const start = server?.health === 'down' ? 'start it' : 'start it with the role block';
+  const remove = `ringfs ${isMember ? 'cluster' : 'node'} remove ${id}`;
+  const advice = `${start}; if it is lost for good, let a new machine of that name join, or run: ${remove}`;
   return [warning(what, advice)];
 }
 

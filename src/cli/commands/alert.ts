@@ -32,9 +32,9 @@ function linesOf(shown: AlertsShown): string[] {
     ...(webhook === undefined ? [] : [`webhook: at ${webhook}`]),
     ...(heartbeat === undefined ? [] : [`heartbeat: at ${heartbeat}`]),
     `${name} reports each problem that has lasted for ${formatDuration(1_000 * delaySeconds)}`,
-    backupWithinSeconds === 0
-      ? 'it expects no backups; to hear of a missing one, set --backup-within'
-      : `it expects a backup within ${formatDuration(1_000 * backupWithinSeconds)}`,
+    ...(backupWithinSeconds === 0
+      ? []
+      : [`it expects a backup within ${formatDuration(1_000 * backupWithinSeconds)}`]),
     ...failures.map(({ channel, reason }) => `the ${channel} cannot be used: ${reason}`),
   ];
 }

@@ -17,7 +17,7 @@ export function addAlert(root: Command) {
     .addHelpText('after', ALERT_HELP);
   const add = (name: string) => askingLeader(alert.command(name), 'give up after this time');
   const set = add('set')
-    .description('send a test, and then store these settings; the others stay')
+    .description('send a test, and then store these settings; the others stay, but those of mail go together')
     .option('--mail-to <addresses>', 'recipients, separated by commas; needs --smtp')
     .option('--smtp <url>', 'mail server, as smtp://[USER@]HOST[:PORT] or smtps://...')
     .option('--password-file <file>', 'has the password of that user')

@@ -31,6 +31,12 @@ export async function sendMail(
   });
   // The header keeps out-of-office replies away (RFC 3834).
   const headers = { 'Auto-Submitted': 'auto-generated' };
-  const { rejected } = await transport.sendMail({ from, to, subject, text, headers });
+  const { rejected } = await transport
+    .sendMail({ from, to, subject, text, headers })
+    .catch((error: Error) => {
+      // These are the words of OpenSSL for an answer in plain text.
+      if (!secure || !error.message.includes('wrong version number')) throw error;
+      throw new Error('this port does not begin with TLS; write smtp:// in place of smtps://');
+    });
   if (rejected.length > 0) throw new Error(`the mail server has refused ${rejected.join(', ')}`);
 }

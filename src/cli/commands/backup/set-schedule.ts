@@ -60,6 +60,14 @@ async function settingsOf(
   return { ...all, path, password: passwordOf(flags) ?? (before?.password || undefined) };
 }
 
+/** The key of the bucket stays too, unless a profile or the variables name another. */
+function useStoredKey(stored: BucketAccess | undefined, { profile }: ScheduleFlags): void {
+  if (!stored?.accessKeyId || profile !== undefined || process.env['AWS_ACCESS_KEY_ID']) return;
+  process.env['AWS_ACCESS_KEY_ID'] = stored.accessKeyId;
+  process.env['AWS_SECRET_ACCESS_KEY'] = stored.secretAccessKey;
+  delete process.env['AWS_SESSION_TOKEN'];
+}
+
 export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<void> {
   const place = placeNameOf(typed);
   const stored = await schedulesOf(flags).read();
@@ -71,6 +79,7 @@ export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<
   }
   othersThan(place, stored);
   const before = stored.settings?.schedules.find(({ plan }) => plan!.place === place);
+  useStoredKey(before?.bucket, flags);
   const settings = await settingsOf(place, flags, before);
   const { path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays, password = '' } = settings;
   const plan = { place, path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays };

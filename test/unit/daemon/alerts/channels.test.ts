@@ -47,6 +47,14 @@ describe('an alert', () => {
     assert.equal(mail.received.length, 1);
   });
 
+  it('names the slip of smtps:// for a port with STARTTLS', async (t) => {
+    const mail = await serveMail(t, { user: 'me', password: 'secret' });
+    assert.match(
+      (await send({ mail: mailAt(`smtps://me@${mail.address}`, 'secret') }, 'mail', TEST))!,
+      /write smtp:/,
+    );
+  });
+
   it('sends no password to a server with an unknown certificate', async (t) => {
     const mail = await serveMail(t, { user: 'me', password: 'secret', secure: true });
     assert.match(
