@@ -264,11 +264,11 @@ export async function askForClients(
 export async function askForChangedClients(
   cluster: ClusterClient,
   known: Shelves | undefined,
-): Promise<ClientList> {
-  const { clients, shelves } = await askForPart(cluster, undefined, {
+): Promise<ClientList & Pick<Clients, 'onlyKey'>> {
+  const { clients, shelves, onlyKey } = await askForPart(cluster, undefined, {
     known: known ?? { versions: [], count: 0 },
   });
-  return { clients: clients.flatMap(({ rights }) => rights ?? []), version: 0, shelves };
+  return { clients: clients.flatMap(({ rights }) => rights ?? []), version: 0, shelves, onlyKey };
 }
 
 /** The rights of all clients with keys of their own. Throws CliError. */

@@ -43,7 +43,7 @@ function keyAdvice(): string {
   const files = readMachineFiles(configDirectory());
   return withKeyFile(
     isSetUp(files)
-      ? `name the key of these servers with --key FILE; this machine has its own in ${files.directory}`
+      ? `name the key of these servers with --key FILE; this machine has its own in ${files.directory}; if the cluster key was replaced, a client joins again with a new invitation`
       : 'an administrator gives this machine a key with: ringfs invite client; for a cluster of ringfs up, --data DIR finds the key',
   );
 }

@@ -30,6 +30,7 @@ import {
 import { DEFAULT_PORT, keyFileOf, recordFile } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { type MachineRecord, readRecord, recordStep } from './record.ts';
+import { rekeyClient } from './rekey.ts';
 
 interface JoinFlags extends SetupFlags {
   readonly replace?: boolean;
@@ -214,8 +215,10 @@ export async function runJoin(
         record = await getAdmitted(machine, await read(), flags, stored?.claim);
         isUsed = given.dryRun !== true;
       } else {
-        record = await goOn(machine, begun, word === undefined ? undefined : await read(), flags);
-        isUsed = begun.state === 'admitted';
+        const invitation = word === undefined ? undefined : await read();
+        const rekeys = invitation !== undefined && (await rekeyClient(begun, invitation, flags));
+        record = await goOn(machine, begun, rekeys ? undefined : invitation, flags);
+        isUsed = begun.state === 'admitted' || (rekeys && given.dryRun !== true);
       }
       if (await becomeMember(machine, record, flags)) await tellState(record);
       if (word === undefined) await resumeFurther(machine, { dryRun: given.dryRun === true });

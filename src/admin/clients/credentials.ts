@@ -1,7 +1,9 @@
+import { createPublicKey } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialsOf, holds } from '../../core/namespace/credentials.ts';
 import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ChangeCredentials, ClientRights, Credential } from '../../gen/ringfs/v1/namespace.ts';
+import { digestOf } from '../../io/tls/certificate.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine } from '../../io/tls/content-key.ts';
@@ -53,8 +55,16 @@ export function newCredential(
   const { clusterKey, contentKey } = clusterKeyInUse();
   const key = issueClientKey(clusterKey, name, Date.now());
   const file = `${formatClientKey(key)}${contentKey === undefined ? '' : `${contentKey}\n`}`;
+  const holder = isToken ? undefined : digestOf(createPublicKey(key.identity.privateKey));
   return {
-    credential: { keyId: key.principal.keyId, label, isToken, added: undefined },
+    credential: {
+      keyId: key.principal.keyId,
+      label,
+      isToken,
+      added: undefined,
+      issuer: clusterKey.fingerprint,
+      holder,
+    },
     text: isToken ? `${clusterKey.tokenOf(key.principal)}\n` : file,
   };
 }
@@ -77,7 +87,7 @@ export function clusterKeyInUse(): {
 /** Returns the client after the change. Throws CliError. */
 export async function changeCredential(
   name: string,
-  wanted: NonNullable<ChangeCredentials['change']>,
+  wanted: Exclude<ChangeCredentials['change'], { $case: 'note' } | undefined>,
   flags: ClusterFlags,
 ): Promise<Client> {
   const client = named(

@@ -188,6 +188,15 @@ async function loginOf(
     ({ label, isToken }) => label === LABEL && isToken === true,
   );
   if (known === undefined) return await addCredential(client, wanted);
+  const key = clusterKeyInUse().clusterKey.singles.findLast(
+    ({ fingerprint }) => fingerprint === (known.issuer ?? fingerprint),
+  );
+  if (key === undefined) {
+    throw new CliError(
+      `the token of ${name} is dead, because the cluster key was replaced`,
+      `for a new one, first run: ringfs client revoke ${name} --only ${LABEL}`,
+    );
+  }
   warn(`${name} may ${describeRights(client.rights)}, with the same token as before`);
-  return `${clusterKeyInUse().clusterKey.tokenOf({ role: 'client', name, keyId: known.keyId })}\n`;
+  return `${key.tokenOf({ role: 'client', name, keyId: known.keyId })}\n`;
 }

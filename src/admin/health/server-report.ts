@@ -63,7 +63,7 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly keys?: KeyReport | null;
 }
 
-type KeyReport = Pick<KeyStatus, 'fingerprint' | 'acceptsPlain' | 'plainConnections'> & {
+type KeyReport = Pick<KeyStatus, 'fingerprint' | 'oldFingerprint' | 'acceptsPlain' | 'plainConnections'> & {
   readonly certificateExpiresUnixSec: number;
 };
 

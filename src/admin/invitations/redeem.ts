@@ -37,6 +37,8 @@ export interface Newcomer {
   readonly replace?: boolean | undefined;
   /** The leader checks that it can open a TCP connection to `address`. */
   readonly dialBack?: boolean | undefined;
+  /** Of a client whose key is of an earlier cluster key. The new key replaces it if it is dead. */
+  readonly formerKeyId?: string | undefined;
   /** Makes all checks, and uses nothing up. */
   readonly dryRun?: boolean | undefined;
 }
@@ -58,6 +60,8 @@ export interface Welcome {
   readonly replicas?: number;
   /** The uses that the invitation allows. A leader of RingFS 0.4.0 does not tell them. */
   readonly usesMax: number | undefined;
+  /** Of a dry run with `formerKeyId`: the client has its key from this cluster. */
+  readonly knowsFormerKey?: boolean;
   readonly readOnly: boolean;
   readonly path: string;
   /** The user as which root acts on a client. Absent if root keeps its rights. */
@@ -113,7 +117,8 @@ function requestOf({ kind }: Invitation, newcomer: Newcomer): RedeemRequest {
   if (kind === 'server' && !isAddress(address)) {
     throw usageError('a server needs an address such as 10.0.0.1:7400');
   }
-  return { name, claim, dryRun, server: kind === 'server' ? { address, replace, dialBack } : undefined };
+  const server = kind === 'server' ? { address, replace, dialBack } : undefined;
+  return { name, claim, dryRun, server, formerKeyId: newcomer.formerKeyId };
 }
 
 interface Round {
@@ -185,6 +190,7 @@ function welcomeOf({ pass }: Invitation, reply: WelcomeReply): Welcome {
     rejoin: rejoins,
     ...(replicas !== REPLICAS_DEFAULT && { replicas }),
     usesMax: reply.usesMax,
+    ...(reply.knowsFormerKey === true && { knowsFormerKey: true }),
     readOnly: client?.readOnly ?? false,
     path: client?.subtree?.path ?? '/',
     ...(identity && { rootActsAs: identity.uid }),

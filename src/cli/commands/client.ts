@@ -14,7 +14,7 @@ import { namesakesOf } from '../../admin/clients/person.ts';
 import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
 import { changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { credentialsOf, generationOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -43,7 +43,7 @@ export async function runClientSet(name: string, flags: SetFlags): Promise<void>
   const wanted = await grantFor(name, before, flags);
   const after = named(await changeRights(clientOf(flags), 'set', before, wanted), name);
   const notice = rightsNotice(name, { before, granted: after?.rights, keepsKeys: true });
-  report(flags, { clients: after === undefined ? [] : [rowOf(after)] }, notice);
+  report(flags, { clients: after === undefined ? [] : [rowOf(after, await acceptedKeys(flags))] }, notice);
   if (after?.connectedFrom.length) {
     warn(`the servers apply this at once, and the mounts of ${name} within ten seconds`);
   }
@@ -55,8 +55,8 @@ export async function runClientRevoke(name: string, flags: RevokeFlags): Promise
   const own = named(await change(flags, undefined, name), name);
   if (own === undefined) throw new CliError(`there is no client ${name}`, 'see: ringfs client list');
   const clients = await change(flags, flags.dryRun === true ? undefined : { $case: 'revoke', value: name });
-  if (flags.dryRun === true) print(flags, [own], `would revoke ${name}`);
-  else print(flags, clients, `${name} is revoked`);
+  if (flags.dryRun === true) await print(flags, [own], `would revoke ${name}`);
+  else await print(flags, clients, `${name} is revoked`);
   const others = namesakesOf(
     own.rights,
     clients.flatMap(({ rights }) => rights ?? []),
@@ -76,9 +76,9 @@ async function revokeOne(name: string, label: string, flags: ClusterFlags): Prom
       `see: ringfs client list ${name}`,
     );
   }
-  if (flags.dryRun === true) return printOne(flags, client, `would revoke ${label} of ${name}`);
+  if (flags.dryRun === true) return await printOne(flags, client, `would revoke ${label} of ${name}`);
   const left = await changeCredential(name, { $case: 'revoke', value: keyId }, flags);
-  printOne(flags, left, `${label} of ${name} is revoked`);
+  await printOne(flags, left, `${label} of ${name} is revoked`);
 }
 
 export async function runClientResume(names: readonly string[], flags: ResumeFlags): Promise<void> {
@@ -91,7 +91,7 @@ export async function runClientResume(names: readonly string[], flags: ResumeFla
   if (unknown !== undefined) throw new CliError(`there is no client ${unknown}`, 'see: ringfs client list');
   const resumed = suspendedAmong(clients).filter((name) => all || names.includes(name));
   for (const name of resumed) await change(flags, { $case: 'resume', value: name }, name);
-  print(flags, await change(flags, undefined), `resumed: ${resumed.join(', ') || 'none'}`);
+  await print(flags, await change(flags, undefined), `resumed: ${resumed.join(', ') || 'none'}`);
 }
 
 const suspendedAmong = (clients: readonly ClientState[]): string[] =>
@@ -101,21 +101,28 @@ export async function runClientList(name: string | undefined, flags: ClusterFlag
   if (name !== undefined) {
     const client = await existingClient(name, flags);
     const suspended = client.rights.suspended === true ? ', but is suspended' : '';
-    return printOne(flags, client, `${name} may ${describeRights(client.rights)}${suspended}`);
+    return await printOne(flags, client, `${name} may ${describeRights(client.rights)}${suspended}`);
   }
   const clients = await change(flags, undefined);
   const suspended = suspendedAmong(clients).length;
   const advice =
     suspended === 0 ? '' : `; suspended by a recovery: ${suspended}, see: ringfs client resume --help`;
-  print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
+  await print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
 }
 
-function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
+/** The fingerprints of the cluster keys, the newest first. */
+async function acceptedKeys(flags: ClusterFlags): Promise<string[]> {
+  const { keys } = await clientOf(flags).leaderStatus();
+  return [keys?.fingerprint, keys?.oldFingerprint].flatMap((each) => each ?? []);
+}
+
+function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: readonly string[]) {
   const { name, readOnly, added, subtree, suspended = false } = rights;
   const credentials = credentialsOf(rights).map((each) => ({
     label: each.label,
     kind: each.isToken === undefined ? null : kindOf(each),
     id: each.keyId,
+    state: generationOf(each, accepted),
     addedAt: isoTime(each.added?.sec ?? 0),
     connectedFrom: connectedFrom.filter((_, at) => connectedKeys[at] === each.keyId),
   }));
@@ -133,32 +140,50 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
 }
 
 /** The keys and tokens of one client. */
-function printOne(flags: ClusterFlags, client: Client, line: string): void {
-  const cells = rowOf(client).credentials.map(({ label, kind, id, addedAt, connectedFrom }) => [
+async function printOne(flags: ClusterFlags, client: Client, line: string): Promise<void> {
+  const row = rowOf(client, await acceptedKeys(flags));
+  const cells = row.credentials.map(({ label, kind, id, state, addedAt, connectedFrom }) => [
     label,
-    kind ?? 'unknown',
+    `${kind ?? 'unknown'}${state === 'current' ? '' : ` (${state})`}`,
     id.slice(0, ID_DIGITS_SHOWN),
     addedAt.slice(0, 10),
     connectedFrom.join(' ') || '-',
   ]);
   const head = ['label', 'kind', 'id', 'added', 'connected from'];
   const listed = cells.length === 0 ? [`${client.rights.name} has no key or token`] : table(head, cells);
-  report(flags, { clients: [rowOf(client)] }, [...listed, line]);
+  report(flags, { clients: [row] }, [...listed, ...replacedKeyNote([row]), line]);
 }
 
-function print(flags: ClusterFlags, clients: readonly ClientState[], line: string): void {
+type Row = ReturnType<typeof rowOf>;
+
+/** Such as ` (1 old, 2 dead)`. Empty if all keys and tokens are of the newest cluster key. */
+function behindText({ credentials }: Row): string {
+  const counts = (['old', 'dead'] as const).flatMap((wanted) => {
+    const { length } = credentials.filter(({ state }) => state === wanted);
+    return length === 0 ? [] : `${length} ${wanted}`;
+  });
+  return counts.length === 0 ? '' : ` (${counts.join(', ')})`;
+}
+
+const replacedKeyNote = (rows: readonly Row[]): string[] =>
+  rows.some((row) => behindText(row) !== '')
+    ? ['the marked keys and tokens are of a replaced cluster key; see: ringfs key status']
+    : [];
+
+async function print(flags: ClusterFlags, clients: readonly ClientState[], line: string): Promise<void> {
   const all = clients.filter((client): client is Client => client.rights !== undefined);
-  const rows = all.map(rowOf);
+  const accepted = await acceptedKeys(flags);
+  const rows = all.map((client) => rowOf(client, accepted));
   const cells = rows.map((row, at) => [
     row.name,
-    `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}`,
+    `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}${behindText(row)}`,
     row.path,
     actorText(all[at]!.rights),
     row.addedAt.slice(0, 10),
     row.connectedFrom.join(' ') || '-',
   ]);
   const head = ['client', 'may', 'path', 'acts as', 'added', 'connected from'];
-  report(flags, { clients: rows }, [...table(head, cells), line]);
+  report(flags, { clients: rows }, [...table(head, cells), ...replacedKeyNote(rows), line]);
 }
 
 export async function runClientKey(name: string, flags: KeyFlags): Promise<void> {

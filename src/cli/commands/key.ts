@@ -3,10 +3,10 @@ import { ClusterKey, isClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
-import { CliError } from '../../text/cli-error.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
 import { printSecret } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import type { NewKeyFlags } from '../definitions/access.ts';
+import type { NewKeyFlags, RotateKeyFlags } from '../definitions/access.ts';
 
 /** Throws CliError. */
 export async function runKeyNew(flags: NewKeyFlags): Promise<void> {
@@ -21,8 +21,15 @@ export async function runKeyNew(flags: NewKeyFlags): Promise<void> {
   }
 }
 
-/** Prints a new key and the newest one of `file`, with its content key. Throws CliError. */
-export async function runKeyRotate(file: string): Promise<void> {
+/** With `file`, it only prints a new key and the newest one of that file. Throws CliError. */
+export async function runKeyRotate(file: string | undefined, flags: RotateKeyFlags): Promise<void> {
+  if (file === undefined) return await (await import('./key-rotation.ts')).rotateCluster(flags);
+  if (flags.finish === true || flags.dryRun === true || flags.json === true) {
+    throw usageError(
+      'with a file, this command only prints a new key file',
+      `for the cluster, write: --key ${file}`,
+    );
+  }
   const { keys, contentKey } = linesOf(file);
   printSecret(`${newKey()}${keys[0]}\n${contentKey === undefined ? '' : `${contentKey}\n`}`);
   if (contentKey === undefined) return;

@@ -13,26 +13,31 @@ async function rowsOf(flags: ClusterFlags, ask?: LinksRequest['ask']) {
   const { links } = await askForLinks(clientOf(flags), { ask }).catch((error: unknown) => {
     throw error instanceof FsError ? new CliError(error.reason, 'see: ringfs link list') : error;
   });
-  return links.flatMap(({ link, subtree }) => {
+  return links.flatMap(({ link, subtree, isDead: dead = false }) => {
     if (link === undefined) return [];
     const { id, maker, isDirectory, createdSec, expiresSec } = link;
     // From the root of the tree, when the link was made.
     const path = `${subtree?.path.replace(/\/$/, '') ?? ''}${textOf(link.path)}` || '/';
     const type = isDirectory ? 'directory' : 'file';
-    return [{ id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec) }];
+    return [{ id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec), dead }];
   });
 }
 
 export async function runLinkList(name: string | undefined, flags: ClusterFlags): Promise<void> {
   const links = (await rowsOf(flags)).filter(({ maker }) => maker === (name ?? maker));
-  const cells = links.map(({ id, maker, type, path, expiresAt }) => [
+  const cells = links.map(({ id, maker, type, path, expiresAt, dead }) => [
     id,
     maker,
     type === 'directory' && path !== '/' ? `${path}/` : path,
-    utcMinute(expiresAt),
+    dead ? 'dead' : utcMinute(expiresAt),
   ]);
   const listed = links.length === 0 ? [] : table(['link', 'made by', 'for', 'expires'], cells);
-  report(flags, { links }, [...listed, `${numbered(links.length, 'link is', 'links are')} open`]);
+  const dead = links.filter((link) => link.dead).length;
+  const ended = dead === 0 ? '' : `; dead since the cluster key was replaced: ${dead}`;
+  report(flags, { links }, [
+    ...listed,
+    `${numbered(links.length - dead, 'link is', 'links are')} open${ended}`,
+  ]);
 }
 
 export async function runLinkRevoke(named: string, flags: ClusterFlags): Promise<void> {

@@ -168,6 +168,9 @@ function keyNotes(servers: readonly ServerReport[]): string[] {
       ? [`${id} also takes connections without keys; open now: ${keys.plainConnections}`]
       : [],
   );
+  if (servers.some(({ keys }) => keys?.oldFingerprint !== undefined)) {
+    notes.push('a replaced cluster key still opens the cluster; see: ringfs key status');
+  }
   if (open.length === 0) return notes;
   return [...notes, `no keys at ${open.join(', ')}: everybody who reaches the port may do everything`];
 }

@@ -46,13 +46,18 @@ All servers of a cluster have the same key file. It also makes its reader an adm
   ringfs server --key cluster.key ...
   ringfs status HOST:PORT --key cluster.key
 
-To replace a key without a pause, copy the new file over the old one on every machine. Each
-process notices it within seconds. While the file has two lines, both keys are accepted. Once
-every machine has it, delete the second line everywhere:
-  ringfs key rotate cluster.key > new.key
-
 The file of an encrypted cluster also has the content key. Give servers a copy without it:
-  ringfs key for-servers new.key > server.key`;
+  ringfs key for-servers cluster.key > server.key`;
+
+const ROTATE_HELP = `
+It hands a new key to all servers, and mounts renew their own keys. It ends the old key if nothing
+needs that any more. Otherwise it lists the holders, and both keys work until the second command:
+  ringfs key rotate
+  ringfs key rotate --finish
+
+If servers cannot write their key files, as in Kubernetes, print the new file and put it in place
+of the old one. Delete its second line when ringfs key status lists nothing that you need:
+  ringfs key rotate cluster.key > new.key`;
 
 const label = () =>
   new Option('--label <label>', 'tells it from the others of this name, such as laptop').argParser(
@@ -222,17 +227,26 @@ export function addKey(root: Command) {
     .option('--encrypt', 'with a content key: clients encrypt the files of a new cluster')
     .option('--out <file>', 'write it to a new file; an existing one is never replaced');
   create.action(lazily(() => import('../commands/key.ts'), 'runKeyNew'));
-  key
-    .command('rotate')
-    .description('print a new key, together with the one that it replaces')
-    .argument('<file>', 'key file')
-    .action(lazily(() => import('../commands/key.ts'), 'runKeyRotate'));
+  const rotate = askingLeader(key.command('rotate'))
+    .description('replace the key of a running cluster, or go on with that')
+    .argument('[file]', 'change nothing, and print this key file with a new key before its own')
+    .option('--finish', 'end the old key now, with all keys, tokens and links that depend on it')
+    .addOption(dryRun())
+    .addHelpText('after', ROTATE_HELP);
+  rotate.action(lazily(() => import('../commands/key.ts'), 'runKeyRotate'));
+  askingLeader(key.command('status'))
+    .description('show the keys of the servers, and who lacks the newest one')
+    .action(lazily(() => import('../commands/key-rotation.ts'), 'runKeyStatus'));
+  askingLeader(key.command('renew'))
+    .description('bring the key file of a client up to a new cluster key, as a mount does by itself')
+    .action(lazily(() => import('../commands/key-rotation.ts'), 'runKeyRenew'));
   key
     .command('for-servers')
     .description('print a key file without its content key, which servers need only for the first start')
     .argument('<file>', 'key file')
     .action(lazily(() => import('../commands/key.ts'), 'runKeyForServers'));
-  return { create };
+  return { create, rotate };
 }
 
+export type RotateKeyFlags = Flags<typeof addKey, 'rotate'>;
 export type NewKeyFlags = Flags<typeof addKey, 'create'>;

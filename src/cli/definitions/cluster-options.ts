@@ -46,15 +46,21 @@ const CHOOSING_ITSELF: readonly string[] = ['server', 'mount', 'keeper', 'debug'
 export const getsChosenCluster = (command: CommandUnknownOpts): boolean =>
   has(command, '--key') && (!CHOOSING_ITSELF.includes(command.name()) || command.parent?.name() === 'invite');
 
+/** `ringfs key rotate FILE` needs no cluster. */
+const onlyPrintsKey = (command: CommandUnknownOpts): boolean =>
+  command.parent?.name() === 'key' && command.args.length > 0;
+
 /** Gives a command its servers and its key, before it runs. Throws CliError. */
 export async function chooseCluster(_root: CommandUnknownOpts, command: CommandUnknownOpts): Promise<void> {
-  if (!getsChosenCluster(command)) return;
+  if (!getsChosenCluster(command) || onlyPrintsKey(command)) return;
   const flags = command.opts() as ChosenCluster;
   const servers = flags.servers ?? serversInArgument(command);
-  const [{ chosenCluster, warnOfRealCluster }, { useAdministratorKeys }] = await Promise.all([
-    import('../../admin/discovery/chosen-cluster.ts'),
-    import('../../admin/discovery/keys.ts'),
-  ]);
+  const [{ chosenCluster, warnOfRealCluster }, { useAdministratorKeys }, { SystemTimers }] =
+    await Promise.all([
+      import('../../admin/discovery/chosen-cluster.ts'),
+      import('../../admin/discovery/keys.ts'),
+      import('../../io/os/system-timers.ts'),
+    ]);
   const chosen = await chosenCluster(
     { servers, data: flags.data, key: flags.key },
     await mountNamedBy(command),
@@ -64,6 +70,8 @@ export async function chooseCluster(_root: CommandUnknownOpts, command: CommandU
   }
   warnOfRealCluster(chosen);
   const keys = useAdministratorKeys(chosen.key);
+  // A long command must outlast a replacement of the key.
+  keys?.watch(new SystemTimers());
   // `doctor` tells of a refused key among its other findings.
   if (keys?.principal.role !== 'client' || command.name() === 'doctor') return;
   const [{ checkClientKey }, { addressesFor }] = await Promise.all([

@@ -166,9 +166,9 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.topology(signal);
   }
 
-  /** The answer goes to `onRights`. Throws FsError. */
-  async askRights(): Promise<void> {
-    await this.#state.topology(undefined, { withoutNodes: true });
+  /** The rights go to `onRights` too. Throws FsError. */
+  async askRights(): Promise<Topology> {
+    return await this.#state.topology(undefined, { withoutNodes: true });
   }
 
   /**

@@ -5,6 +5,7 @@ import type {
   ClientList,
   ClientRights,
   Credential,
+  CredentialNote,
   MoveSetting,
   RemoveClient,
   SetClient,
@@ -37,9 +38,18 @@ function isClient(client: ClientRights): boolean {
 export const storable = <Rights extends Grant>(rows: Rows, rights: Rights): Rights =>
   levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.permissions ? belowPermissions(rights) : rights;
 
+const keepsIssuers = (rows: Rows): boolean => levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.keyIssuers;
+
+/** A replica of release 0.4 drops the fields that it does not know. */
+function withStorableIssuers(rows: Rows, client: ClientRights): ClientRights {
+  if (client.credentials === undefined || keepsIssuers(rows)) return client;
+  const all = client.credentials.all.map((each) => ({ ...each, issuer: undefined, holder: undefined }));
+  return { ...client, credentials: { all } };
+}
+
 /** Adds a client, or replaces its credentials and its rights. */
 export function setClient(rows: Rows, index: number, { client: asked }: SetClient): ApplyOutcome {
-  const wanted = asked && storable(rows, asked);
+  const wanted = asked && withStorableIssuers(rows, storable(rows, asked));
   // A replica of release 0.3 drops the field that it does not know.
   const drops = wanted?.credentials !== undefined && levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.people;
   const client = drops ? { ...wanted, credentials: undefined } : wanted;
@@ -53,7 +63,7 @@ export function setClient(rows: Rows, index: number, { client: asked }: SetClien
   return done(index);
 }
 
-/** Adds or ends one credential. Repeating a change does nothing. */
+/** Adds, notes or ends one credential. Repeating a change does nothing. */
 export function changeCredentials(
   rows: Rows,
   index: number,
@@ -65,10 +75,30 @@ export function changeCredentials(
     if (client === undefined) return refused(index, 'ENOENT', `there is no client ${name}`);
     return addCredential(rows, index, client, change.value);
   }
+  if (change.$case === 'note') return noteCredential(rows, index, client, change.value);
   if (client === undefined || !holds(client, change.value)) return done(index, 0, true);
   const left = credentialsOf(client).filter(({ keyId }) => keyId !== change.value);
   if (left.length === 0 && change.$case === 'leave') return removeClient(rows, index, { name });
   return setClient(rows, index, { client: withCredentials(client, left) });
+}
+
+function noteCredential(
+  rows: Rows,
+  index: number,
+  client: ClientRights | undefined,
+  { keyId, issuer, holder }: CredentialNote,
+): ApplyOutcome {
+  // A replica of release 0.4 sees no change.
+  if (!keepsIssuers(rows)) return refused(index, 'EINVAL', 'incomplete');
+  const noted = client && credentialsOf(client).find((each) => each.keyId === keyId);
+  if (client === undefined || noted === undefined) return refused(index, 'ENOENT', 'this key has ended');
+  if (holder === undefined && noted.issuer !== undefined) return done(index, 0, true);
+  if (holder !== undefined && holder !== (noted.holder ?? holder)) {
+    return refused(index, 'EACCES', 'this key is bound to another key file');
+  }
+  const next = { ...noted, issuer, holder: holder ?? noted.holder };
+  const all = credentialsOf(client).map((each) => (each.keyId === keyId ? next : each));
+  return setClient(rows, index, { client: withCredentials(client, all) });
 }
 
 export function addCredential(

@@ -16,6 +16,19 @@ export const credentialsOf = ({ keyId, added, credentials }: Holder): readonly C
 export const holds = (client: Holder, keyId: string): boolean =>
   client.credentials?.all.some((each) => each.keyId === keyId) ?? client.keyId === keyId;
 
+/** `old`: of the cluster key that is being replaced. `dead`: of one that has ended. */
+export type Generation = 'current' | 'old' | 'dead';
+
+/** `accepted` has the fingerprints of the cluster keys, the newest first. */
+export function generationOf(
+  { issuer }: Pick<Credential, 'issuer'>,
+  accepted: readonly string[],
+): Generation {
+  const at = issuer === undefined ? accepted.length - 1 : accepted.indexOf(issuer);
+  if (at === 0 || accepted.length === 0) return 'current';
+  return at < 0 ? 'dead' : 'old';
+}
+
 /** `keyId` never names a revoked credential. It stays in the row, so that old logs replay alike. */
 export const withCredentials = (client: ClientRights, all: readonly Credential[]): ClientRights => ({
   ...client,

@@ -63,6 +63,8 @@ export const LEVEL = {
   scheduleStarts: 7,
   /** The same level: a cluster can begin as the restore of a backup. */
   restores: 7,
+  /** The same level: a credential names the cluster key that has made it. */
+  keyIssuers: 7,
 } as const;
 
 /** The highest level that this program knows. */

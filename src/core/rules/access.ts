@@ -51,6 +51,8 @@ export type AdminCase =
   | 'followAccounts'
   | 'manageLinks'
   | 'revokeOwnKey'
+  | 'manageKeys'
+  | 'renewKey'
   | 'manageInvitations'
   | 'keepVoters'
   | 'backupJob'
@@ -158,6 +160,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   // Gateways ask for the people who are logged in.
   manageLinks: OPERATION,
   revokeOwnKey: ['client'],
+  manageKeys: ADMINS,
+  renewKey: ['client'],
   manageInvitations: ADMINS,
   keepVoters: ADMINS,
   backupJob: OPERATION,

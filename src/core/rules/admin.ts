@@ -24,6 +24,7 @@ import {
 import { GROUPS_MAX } from '../access/grant.ts';
 import { LINK_LIFE_SEC_MAX, LINK_PATH_BYTES_MAX } from '../namespace/links.ts';
 import { address, addressOrNone, clusterId, logIndex, nodeId, nothing, serverId } from './fields.ts';
+import { fingerprint } from './keys.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
 import {
   between,
@@ -101,7 +102,14 @@ const anId = textUpTo(64);
 const ACCOUNT_LENGTH_MAX = 256;
 
 // The state machine checks the key id, and the leader sets the time.
-const credential: Rule<Credential> = message({ keyId: anId, label: serverId, isToken: free, added: free });
+const credential: Rule<Credential> = message({
+  keyId: anId,
+  label: serverId,
+  isToken: free,
+  added: free,
+  issuer: optional(fingerprint),
+  holder: optional(anId),
+});
 
 const rights = {
   readOnly: free,
@@ -151,7 +159,12 @@ export const clientsRequest: Rule<ClientsRequest> = message({
       credentials: message({
         name: serverId,
         change: optional(
-          oneOf<NonNullable<ChangeCredentials['change']>>({ add: credential, revoke: anId, leave: anId }),
+          oneOf<NonNullable<ChangeCredentials['change']>>({
+            add: credential,
+            revoke: anId,
+            leave: anId,
+            note: message({ keyId: anId, issuer: fingerprint, holder: optional(anId) }),
+          }),
         ),
       }),
     }),
@@ -207,6 +220,7 @@ export const redeemRequest: Rule<RedeemRequest> = message({
   claim: textThat((text) => /^[!-~]{16,128}$/.test(text), 'a secret of 16 to 128 characters'),
   server: optional(message({ address, replace: free, dialBack: free })),
   dryRun: free,
+  formerKeyId: optional(anId),
 });
 
 export const votersGoalRequest: Rule<SetVotersGoal> = message({ goal: judgedLater, onlyIfUnset: free });

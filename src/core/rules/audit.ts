@@ -20,6 +20,7 @@ import type {
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
+import type { KeysReply, KeysRequest, RenewKeyReply } from '../../gen/ringfs/v1/keys.ts';
 import { BlockNodeMode, type ChangeCredentials } from '../../gen/ringfs/v1/namespace.ts';
 import { RestoreStage } from '../../gen/ringfs/v1/restoration.ts';
 import type { Grant } from '../access/grant.ts';
@@ -78,6 +79,9 @@ export type AuditAction =
   | 'mirror.forget'
   | 'dump'
   | 'key.use'
+  | 'key.rotate'
+  | 'key.finish'
+  | 'key.renew'
   | 'access'
   | 'login'
   | 'connect';
@@ -151,11 +155,22 @@ const rightsDetails = ({ readOnly, squash, subtree, groups, account, rootSquash 
 
 function credentialDeed({ name: target, change }: ChangeCredentials): Deed | undefined {
   if (change === undefined) return undefined;
+  if (change.$case === 'note') return { action: 'key.renew', target, details: change.value };
   if (change.$case !== 'add') {
     return { action: 'credential.revoke', target, details: { endedKey: change.value } };
   }
   const { keyId: newKey, label, isToken } = change.value;
   return { action: 'credential.add', target, details: { newKey, label, kind: isToken ? 'token' : 'key' } };
+}
+
+/** It has no key. The line `key.use` before it names the new one. */
+export function keyDeed({ change }: KeysRequest): Deed | undefined {
+  if (change?.$case === 'handOver') {
+    return { action: 'key.rotate', details: { replaces: change.value.replaces } };
+  }
+  return change?.$case === 'keepOnly'
+    ? { action: 'key.finish', details: { keeps: change.value } }
+    : undefined;
 }
 
 /** The id of a link does not open it. */
@@ -189,6 +204,8 @@ export function outcomeOf({
   | LinksReply
   | RedeemReply
   | RestoreReply
+  | KeysReply
+  | RenewKeyReply
   | AlertsReply
   | SettingsReply
   | DoneReply): Outcome | undefined {

@@ -4,7 +4,9 @@ import { identityOfClient } from '../../core/access/person.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import { ClientTable, NO_CLIENTS } from '../../core/rules/client-table.ts';
+import type { Clients } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientList, ClientRights, Shelves } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClusterKey } from '../../io/tls/cluster-key.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import type { TokenRights, Tokens } from '../../protocols/http/login.ts';
 import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX, TOKEN_CLIENTS_PAUSE_MS } from '../limits.ts';
@@ -13,7 +15,7 @@ import { LiveGroups, type LiveGroupsComponents } from './live-groups.ts';
 interface ClientTokensComponents extends LiveGroupsComponents {
   readonly keys: Pick<KeyRing, 'clusterKey'>;
   /** Asks the leader for the clients that a copy lacks. Rejects if none answers in time. */
-  readonly list: (known: Shelves | undefined) => Promise<ClientList>;
+  readonly list: (known: Shelves | undefined) => Promise<ClientList & Pick<Clients, 'onlyKey'>>;
 }
 
 const tokenRights = ({ name, readOnly, squash, subtree, added, ...rest }: ClientRights): TokenRights => ({
@@ -37,10 +39,17 @@ export class ClientTokens implements Tokens {
   /** The start of the last request, whatever its outcome. */
   #askedMs = Number.NEGATIVE_INFINITY;
   #reading: Promise<void> | undefined;
+  #onlyKey: string | undefined;
 
   constructor(components: ClientTokensComponents) {
     this.#c = components;
     this.#groups = new LiveGroups(components);
+  }
+
+  /** Without an old key that the leader has ended. The own key file may still have it. */
+  get clusterKey(): ClusterKey | undefined {
+    const key = this.#c.keys.clusterKey;
+    return key !== undefined && key.fingerprint === this.#onlyKey ? key.singles[0] : key;
   }
 
   async find(token: string): Promise<TokenRights | undefined> {
@@ -51,13 +60,13 @@ export class ClientTokens implements Tokens {
     // The token may be newer than the table.
     if ((await this.#clients()).rightsOf(principal) === undefined) await this.catchUp(askedMs);
     const rights = this.#table.rightsOf(principal);
-    if (rights === undefined) return undefined;
+    if (rights === undefined || this.ownerOf(token) === undefined) return undefined;
     const label = credentialsOf(rights).find((each) => each.keyId === keyId)?.label;
     return { ...tokenRights(await this.#groups.of(rights)), keyId, label };
   }
 
   ownerOf(token: string): Principal | undefined {
-    return this.#c.keys.clusterKey?.principalOfToken(token);
+    return this.clusterKey?.principalOfToken(token);
   }
 
   /** The tokens and the rights of the client with this name. Throws FsError EAGAIN. */
@@ -66,9 +75,10 @@ export class ClientTokens implements Tokens {
   ): Promise<{ readonly tokens: readonly string[]; readonly rights: TokenRights } | undefined> {
     const rights = (await this.#clients()).named(name);
     if (rights === undefined || rights.suspended === true) return undefined;
+    const keys = this.clusterKey?.singles ?? [];
     const tokens = credentialsOf(rights)
       .filter(({ isToken }) => isToken !== false)
-      .flatMap(({ keyId }) => this.#c.keys.clusterKey?.tokenOf({ role: 'client', name, keyId }) ?? []);
+      .flatMap(({ keyId }) => keys.map((key) => key.tokenOf({ role: 'client', name, keyId })));
     return { tokens, rights: tokenRights(await this.#groups.of(rights)) };
   }
 
@@ -111,8 +121,11 @@ export class ClientTokens implements Tokens {
     const startedMs = timers.nowMs();
     this.#askedMs = startedMs;
     try {
-      do this.#table = new ClientTable(await list(this.#table.shelves), this.#table);
-      while (!this.#table.isWhole);
+      do {
+        const part = await list(this.#table.shelves);
+        this.#table = new ClientTable(part, this.#table);
+        this.#onlyKey = part.onlyKey;
+      } while (!this.#table.isWhole);
       this.#readMs = startedMs;
     } catch (cause) {
       if (this.#ageMs <= TOKEN_CLIENTS_AGE_MS_MAX) return;

@@ -67,6 +67,8 @@ export class ClusterLinks implements LinkRecords {
     if (state?.link === undefined) return undefined;
     const { maker: name, keyId } = state.link;
     const maker = await tokens.find(keys.clusterKey?.tokenOf({ role: 'client', name, keyId }) ?? '');
+    // That request may have told of the end of the old key.
+    if (keys.clusterKey?.linkOfSecret(secret) === undefined) return undefined;
     return maker && { ...state, identity: maker.identity };
   }
 

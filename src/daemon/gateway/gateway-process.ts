@@ -12,7 +12,7 @@ import { contactError } from '../../admin/no-servers.ts';
 import { asPerson } from '../../client/files/person/as-person.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { identityOfClient } from '../../core/access/person.ts';
-import type { ClientList, Shelves } from '../../gen/ringfs/v1/namespace.ts';
+import type { Shelves } from '../../gen/ringfs/v1/namespace.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
@@ -133,7 +133,8 @@ export class GatewayProcess implements MetricsSource {
     this.#logger = logger;
     const { uid, gid, hosts, tokenKeys: keys } = options;
     const cluster = (): ClusterClient => new ClusterClient(this.#addresses(), TOKEN_CLIENTS_TIMEOUT_MS);
-    const list = (known: Shelves | undefined): Promise<ClientList> => askForChangedClients(cluster(), known);
+    const list = (known: Shelves | undefined): ReturnType<typeof askForChangedClients> =>
+      askForChangedClients(cluster(), known);
     const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list, accountsOf });
     this.#groupKeeper =
       tokens &&
@@ -161,10 +162,9 @@ export class GatewayProcess implements MetricsSource {
         health: () => this.health(),
         tokens,
         links:
-          keys &&
           tokens &&
           new ClusterLinks({
-            keys,
+            keys: tokens,
             tokens,
             timers: this.#timers,
             ask: (request) => askForLinks(cluster(), request),

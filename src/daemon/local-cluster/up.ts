@@ -352,7 +352,7 @@ async function prepare(
     saveCluster(options);
     const key = options.insecure ? undefined : makeOwnKey(options.data, options.encrypt);
     // The mount inherits it. Servers get it as a flag, which also wins over RINGFS_CONFIG.
-    useKeys(key, 'admin', administratorName());
+    useKeys(key, 'admin', administratorName())?.watch(new SystemTimers());
     const cluster = new LocalCluster(options, logger);
     cluster.saveRun();
     return { options, cluster };

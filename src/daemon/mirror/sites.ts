@@ -57,6 +57,7 @@ export function contactsOf(flags: PairFlags): readonly [Contact, Contact] {
   const local = isNamed ? ownClusterAt(addresses) : undefined;
   const ofServers = key ?? (local === undefined ? keyFileInUse() : local.keyFile);
   const keys = useAdministratorKeys(isNamed ? ofServers : keyFileFor({ ...choice, key }, false));
+  keys?.watch(new SystemTimers());
   setProcessKeys(undefined);
   return [source, { ...source, addresses, keys }];
 }

@@ -8,6 +8,7 @@ import { type PathStep, pathOfSteps } from '../../client/files/subdirectory.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
 import { X_OK } from '../../core/access/permission.ts';
 import { identityOfClient } from '../../core/access/person.ts';
+import type { Topology } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -117,13 +118,14 @@ export async function checkMountOfKey(
   }
 }
 
-/** Keeps `presentRights` up to date, until the process ends. */
-export function followRights(client: TreeClient): void {
+/** Keeps `presentRights` up to date, until the process ends. `onAnswer` must not reject. */
+export function followRights(client: TreeClient, onAnswer: (told: Topology) => Promise<void>): void {
   if (client.rights === undefined) return;
   const ask = async (): Promise<void> => {
     // After an outage, the new connection brings the rights too.
-    await client.meta.askRights().catch(() => {});
-    followRights(client);
+    const told = await client.meta.askRights().catch(() => undefined);
+    if (told !== undefined) void onAnswer(told);
+    followRights(client, onAnswer);
   };
   setTimeout(() => void ask(), RIGHTS_POLL_MS).unref();
 }

@@ -33,6 +33,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { followRights, squashOfKey } from './key-binding.ts';
+import { keyRenewal } from './key-renewal.ts';
 import { clientNameOf, type MountOptions } from './mount-client.ts';
 import { describer, problemOf } from './mount-description.ts';
 import type { Driver } from './mount-driver.ts';
@@ -120,7 +121,10 @@ export async function serveMount(
   void frontEnd.unmounted.then(() => client.patience.set(false));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   client.notesReads = () => !((mounted && sparesAccessTimes(mounted.device)) ?? options.noAtime);
-  followRights(client);
+  followRights(
+    client,
+    keyRenewal(() => meta.servers.addresses, { timers, logger }),
+  );
   raisePriority(logger);
   const { mountPoint } = options;
   const converse = (): Conversation => inspection(profiler, describe, (path) => hasUnstored(client, path));

@@ -157,6 +157,7 @@ export class MetaRole {
         audit,
         health,
         garbage: { graceMs: GC_GRACE_MS_DEFAULT, grace, deleteCopies: deletesBy(blockNodes) },
+        clusterKeys: () => options.keys?.clusterKey?.fingerprints ?? [],
         hasCopies: asksBy(blockNodes),
         listCopies: listsBy(blockNodes),
       },

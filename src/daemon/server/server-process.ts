@@ -43,6 +43,8 @@ import { manageAlerts } from '../alerts/manage-alerts.ts';
 import { BackupService } from '../backups/backup-service.ts';
 import { GatewayKeeper } from '../cluster-gateway/gateway-keeper.ts';
 import { GroupKeeper } from '../group-keeper.ts';
+import { IssuerNotes } from '../keys/issuer-notes.ts';
+import { manageKeys } from '../keys/manage-keys.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { manageSettings } from '../settings/replica-settings.ts';
 import { Resealer } from '../settings/resealer.ts';
@@ -92,6 +94,7 @@ export class ServerProcess implements MetricsSource {
   readonly #resealer: Resealer;
   readonly #risks: RiskMetrics;
   readonly #gateway: GatewayKeeper;
+  readonly #issuerNotes: IssuerNotes;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -136,6 +139,11 @@ export class ServerProcess implements MetricsSource {
     this.#backups = new BackupService(services, options);
     this.#resealer = new Resealer(services);
     this.#gateway = new GatewayKeeper(services, options, () => this.#metaMembers());
+    this.#issuerNotes = new IssuerNotes({
+      ...services,
+      clients: async () => (await this.#meta?.server.knownClients()) ?? [],
+      accepted: () => keys?.clusterKey?.fingerprints ?? [],
+    });
     logSwitches(logger);
     limitHeapGrowth('server');
     this.#startedMs = this.#timers.nowMs();
@@ -173,6 +181,7 @@ export class ServerProcess implements MetricsSource {
     this.#gateway.runAfter(0);
     if (this.#supervised !== undefined) {
       void this.#groupKeeper().run(this.#stopping.signal);
+      this.#issuerNotes.start();
       this.#alerter.start();
       this.#backups.start();
       this.#resealer.start();
@@ -282,8 +291,17 @@ export class ServerProcess implements MetricsSource {
   #adminHandlers(firstStart: FirstStart): AdminHandlers {
     const refused = () => ({ result: { $case: 'refused', value: this.#withoutMetadata() } }) as const;
     return {
-      ...enrolmentHandlers({ meta: () => this.#meta, keys: this.#options.keys, timers: this.#timers }),
+      ...enrolmentHandlers({
+        meta: () => this.#meta,
+        keys: this.#options.keys,
+        timers: this.#timers,
+        logger: this.#logger,
+      }),
       status: () => this.status(),
+      keys: async (request) => {
+        const { id, keys } = this.#options;
+        return manageKeys({ id, keys, logger: this.#logger, connections: this.#grpc.connections }, request);
+      },
       changeMembers: async (request) =>
         this.#meta === undefined ? refused() : await changeMembers(this.#meta.voters, request),
       readmit: (request) => {
@@ -426,9 +444,12 @@ export class ServerProcess implements MetricsSource {
 
   #keyStatus(): KeyStatus | undefined {
     const { keys, acceptsPlain = false } = this.#options;
+    // Lists judge keys and tokens by this answer, and a gateway may have read the file already.
+    keys?.refresh(this.#logger);
     return (
       keys && {
         fingerprint: keys.fingerprint,
+        oldFingerprint: keys.clusterKey?.fingerprints[1],
         certificateExpiresSec: Math.floor(keys.identity().expiresMs / 1000),
         acceptsPlain,
         plainConnections: this.#grpc.plainConnections,

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
 import { Server, type ServerUnaryCall, type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { AdminCase, Principal } from '../../core/rules/access.ts';
@@ -23,6 +24,7 @@ import {
   alertDeed,
   clientDeed,
   invitationDeed,
+  keyDeed,
   linkDeed,
   memberDeed,
   nodeDeed,
@@ -32,6 +34,7 @@ import {
   upgradeDeed,
 } from '../../core/rules/audit.ts';
 import { backupJobRequest } from '../../core/rules/backup-schedules.ts';
+import { keysRequest, renewKeyRequest } from '../../core/rules/keys.ts';
 import { restoreRequest } from '../../core/rules/restore.ts';
 import { type Rule, textOf } from '../../core/rules/rule.ts';
 import { settingsRequest } from '../../core/rules/settings.ts';
@@ -74,6 +77,7 @@ import type {
 import type { BackupJobReply, BackupJobRequest } from '../../gen/ringfs/v1/backup_schedules.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import { HealthReply, HealthRequest } from '../../gen/ringfs/v1/health.ts';
+import type { KeysReply, KeysRequest, RenewKeyReply, RenewKeyRequest } from '../../gen/ringfs/v1/keys.ts';
 import { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { SetVotersGoal } from '../../gen/ringfs/v1/namespace.ts';
 import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
@@ -99,6 +103,7 @@ import { limitConnections } from './connection-limits.ts';
 import { serverCredentials } from './credentials.ts';
 import { noteFailedHandshakes } from './failed-handshakes.ts';
 import { type ServedCall, undecoded } from './open-call.ts';
+import { type PeerConnection, trackConnections } from './peer-connections.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { raftServiceHandlers } from './raft-server.ts';
 import { serveParts } from './serve-parts.ts';
@@ -125,6 +130,8 @@ export interface AdminHandlers {
   clients(request: ClientsRequest): Promise<ClientsReply>;
   links(request: LinksRequest): Promise<LinksReply>;
   revokeOwnKey(client: Principal): Promise<DoneReply>;
+  keys(request: KeysRequest): Promise<KeysReply>;
+  renewKey(request: RenewKeyRequest, certificate: X509Certificate): Promise<RenewKeyReply>;
   invitations(request: InvitationsRequest, peer: AuditPeer): Promise<InvitationsReply>;
   redeem(request: RedeemRequest, guest: Guest): Promise<RedeemReply>;
   keepVoters(request: SetVotersGoal): Promise<DoneReply>;
@@ -220,6 +227,26 @@ function redeeming(
   };
 }
 
+/** The handler gets the certificate of the client. A call that changes nothing is not noted. */
+function renewing(
+  admit: Admit,
+  handlers: AdminHandlers,
+  audit: Audit | undefined,
+): UnaryHandler<RenewKeyRequest, RenewKeyReply> {
+  return (call, callback) =>
+    unary(admit, 'renewKey', renewKeyRequest, async (request, peer): Promise<RenewKeyReply> => {
+      const der = call.getAuthContext().sslPeerCertificate?.raw;
+      if (der === undefined) return { result: { $case: 'refused', value: 'this connection has no key' } };
+      return await noted(
+        audit,
+        { action: 'key.renew', ...peer },
+        () => handlers.renewKey(request, new X509Certificate(der)),
+        ({ result }) =>
+          result?.$case === 'state' && result.value.certificates === '' ? undefined : outcomeOf({ result }),
+      );
+    })(call, callback);
+}
+
 /** The gRPC server of a process: one port for all its roles. Services may be added later. */
 export class GrpcServer {
   readonly #server = new Server({ ...SERVER_OPTIONS, ...pingTimeout() });
@@ -230,6 +257,8 @@ export class GrpcServer {
   readonly #identify: Identify;
   readonly #admit: Admit;
   #sharedPort: SharedPort | undefined;
+  /** Lists the open connections. Undefined if some have no key, or if their sockets are hidden. */
+  connections: (() => PeerConnection[]) | undefined;
 
   constructor(
     {
@@ -361,6 +390,8 @@ export class GrpcServer {
         invitationsRequest,
         audited(audit, invitationDeed, handlers.invitations),
       ),
+      manageKeys: unary(admit, 'manageKeys', keysRequest, audited(audit, keyDeed, handlers.keys)),
+      renewKey: renewing(admit, handlers, audit),
       redeem: redeeming(handlers, audit),
       keepVoters: unary(
         admit,
@@ -411,6 +442,7 @@ export class GrpcServer {
     const listeners = http2ServersOf(this.#server);
     for (const listener of listeners) listener.on('connection', endWhenSilent);
     limitConnections(listeners);
+    if (!this.#acceptsPlain && listeners.length > 0) this.connections = trackConnections(listeners);
     if (this.#audit !== undefined) noteFailedHandshakes(listeners, this.#audit);
     return port;
   }

@@ -193,10 +193,13 @@ function pemOf(label: string, der: Uint8Array): string {
 }
 
 /** The first digits of the SHA-256 of a public key, which name it for people. */
-export function fingerprintOf(key: KeyObject): string {
+export const fingerprintOf = (key: KeyObject): string => digestOf(key).slice(0, 16);
+
+/** 128 bits of that hash, so that no other key with the same digest can be found. */
+export function digestOf(key: KeyObject): string {
   const publicKey = key.type === 'public' ? key : createPublicKey(key);
   const der = publicKey.export({ format: 'der', type: 'spki' });
-  return createHash('sha256').update(der).digest('hex').slice(0, 16);
+  return createHash('sha256').update(der).digest('hex').slice(0, 32);
 }
 
 /** The fingerprints of the keys in all certificates of `pem`. */

@@ -1,7 +1,7 @@
-import { randomBytes, X509Certificate } from 'node:crypto';
+import { type KeyObject, randomBytes, X509Certificate } from 'node:crypto';
 import { type Principal, principalOf } from '../../core/rules/access.ts';
 import type { TlsIdentity } from '../../ports/transport-keys.ts';
-import type { ClusterKey } from './cluster-key.ts';
+import type { Certificates, ClusterKey } from './cluster-key.ts';
 import { KeyError } from './key-error.ts';
 import { whyNoKey } from './key-text.ts';
 
@@ -30,6 +30,14 @@ export function issueClientKey(
   const principal: Principal = { role: 'client', name, keyId };
   return { principal, identity: key.issue(principal, nowMs, nowMs + CLIENT_KEY_MS) };
 }
+
+/** Certificates of the newest cluster key, for the private key that a client has already. */
+export const renewedCertificates = (
+  key: ClusterKey,
+  client: Principal,
+  publicKey: KeyObject,
+  nowMs: number,
+): Certificates => key.certificatesFor(client, publicKey, nowMs, nowMs + CLIENT_KEY_MS);
 
 export const formatClientKey = ({ identity }: ClientKey): string =>
   `${identity.privateKey}${identity.certificates}${identity.authorities}`;

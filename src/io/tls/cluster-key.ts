@@ -5,6 +5,7 @@ import {
   hkdfSync,
   type KeyObject,
   sign,
+  type X509Certificate,
 } from 'node:crypto';
 import { type Principal, uriOf } from '../../core/rules/access.ts';
 import type { KeyWrap, TlsIdentity } from '../../ports/transport-keys.ts';
@@ -69,20 +70,24 @@ const settingsWrapOf = (wraps: readonly KeyWrap[]): SettingsWrap => ({
   },
 });
 
+export type Certificates = Pick<TlsIdentity, 'certificates' | 'authorities'>;
+
 export class ClusterKey {
   /** For the content keys in the records of invitations. A rotation ends those invitations. */
   readonly invitationWrap: KeyWrap;
   readonly settingsWrap: SettingsWrap;
-  /** The newest first. */
+  /** The lines of the keys in a key file. Here and below, the newest key is the first. */
+  readonly lines: readonly string[];
+  readonly fingerprints: readonly string[];
   readonly #authorities: readonly Authority[];
   readonly #tokenSecrets: readonly Uint8Array[];
   readonly #linkKeys: readonly Uint8Array[];
-  /** The key file of a server: all keys of the cluster, and no content key. */
-  readonly #serverFile: string;
+  #singles: readonly ClusterKey[] | undefined;
 
   private constructor(secrets: readonly Uint8Array[]) {
-    this.#serverFile = secrets.map((secret) => `${formatClusterKey(secret)}\n`).join('');
+    this.lines = secrets.map(formatClusterKey);
     this.#authorities = secrets.map(authorityOf);
+    this.fingerprints = this.#authorities.map(({ key }) => fingerprintOf(key));
     this.#tokenSecrets = secrets.map((secret) => derive(secret, 'tokens of clients'));
     this.#linkKeys = secrets.map((secret) => derive(secret, 'secrets of links'));
     this.invitationWrap = keyWrapOf(derive(secrets[0]!, 'records of invitations'));
@@ -107,7 +112,13 @@ export class ClusterKey {
 
   /** Names the newest key. */
   get fingerprint(): string {
-    return fingerprintOf(this.#current.key);
+    return this.fingerprints[0]!;
+  }
+
+  /** Each of the keys alone. */
+  get singles(): readonly ClusterKey[] {
+    this.#singles ??= this.lines.length === 1 ? [this] : this.lines.map((line) => ClusterKey.parse(line));
+    return this.#singles;
   }
 
   get #current(): Authority {
@@ -119,8 +130,14 @@ export class ClusterKey {
     return createPublicKey(this.#current.key);
   }
 
+  /** The key file of a server: all keys of the cluster, and no content key. */
   serverFile(): string {
-    return this.#serverFile;
+    return `${this.lines.join('\n')}\n`;
+  }
+
+  /** The fingerprint of the key that has signed `certificate`. Undefined if none of these has. */
+  issuerOf(certificate: X509Certificate): string | undefined {
+    return this.fingerprints.find((_, at) => certificate.verify(createPublicKey(this.#authorities[at]!.key)));
   }
 
   /** The signature of the newest authority. */
@@ -150,6 +167,15 @@ export class ClusterKey {
   /** A new private key with a certificate for `principal`, valid until `untilMs` of Unix time. */
   issue(principal: Principal, nowMs: number, untilMs: number): TlsIdentity {
     const { privateKey, publicKey } = generateKeyPairSync('ed25519');
+    return {
+      privateKey: privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(),
+      ...this.certificatesFor(principal, publicKey, nowMs, untilMs),
+      expiresMs: untilMs,
+    };
+  }
+
+  /** Like `issue`, for a key that exists. */
+  certificatesFor(principal: Principal, publicKey: KeyObject, nowMs: number, untilMs: number): Certificates {
     const certificate = issueCertificate(this.#current, {
       subject: `${principal.role} ${principal.name}`,
       publicKey,
@@ -159,10 +185,8 @@ export class ClusterKey {
     });
     const [, ...older] = this.#authorities;
     return {
-      privateKey: privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(),
       certificates: [certificate, ...older.map((issuer) => certify(issuer, this.#current))].join(''),
       authorities: this.#authorities.map((authority) => certify(authority, authority)).join(''),
-      expiresMs: untilMs,
     };
   }
 }

@@ -17,7 +17,7 @@ export const RENEWAL_AGE_MS = 30 * DAY_MS;
 /** If the clock is set back by more, the certificate is issued anew: it may not be valid yet. */
 export const SET_BACK_MS_MAX = 3_600_000;
 /** Interval of looks at the key file, and at the age of the certificate. */
-const KEY_CHECK_MS = 5_000;
+export const KEY_CHECK_MS = 5_000;
 /** Permission bits of users other than the owner and the group. */
 const OTHERS = 0o007;
 
@@ -49,6 +49,10 @@ export class KeyRing implements TransportKeys {
     this.#file = file;
     this.#principal = principal;
     this.#loaded = this.#load(readKeyFile(file));
+  }
+
+  get file(): string {
+    return this.#file;
   }
 
   get principal(): Principal {
@@ -83,7 +87,7 @@ export class KeyRing implements TransportKeys {
   }
 
   /** Renews the certificate in time, and follows changes of the key file. */
-  watch(timers: Timers, logger: Logger): void {
+  watch(timers: Timers, logger?: Logger): void {
     this.#timer = timers.after(KEY_CHECK_MS, () => {
       this.refresh(logger);
       this.watch(timers, logger);
@@ -94,19 +98,19 @@ export class KeyRing implements TransportKeys {
     this.#timer?.cancel();
   }
 
-  refresh(logger: Logger): void {
+  refresh(logger?: Logger): void {
     const { renewMs, fingerprint, text } = this.#loaded;
     const leftMs = renewMs === undefined ? undefined : renewMs - this.#nowMs();
     const due = leftMs !== undefined && (leftMs <= 0 || leftMs > RENEWAL_AGE_MS + SET_BACK_MS_MAX);
     const next = this.#loadChanged(logger) ?? (due ? this.#load(text) : undefined);
     if (next === undefined) return;
     this.#loaded = next;
-    logger.info({ before: fingerprint, now: this.fingerprint }, 'the keys of this process were renewed');
+    logger?.info({ before: fingerprint, now: this.fingerprint }, 'the keys of this process were renewed');
     for (const listener of this.#listeners) listener();
   }
 
   /** Undefined if the key file is unchanged, or cannot be used. */
-  #loadChanged(logger: Logger): Loaded | undefined {
+  #loadChanged(logger: Logger | undefined): Loaded | undefined {
     try {
       const text = readKeyFile(this.#file);
       const loaded = text === this.#loaded.text ? undefined : this.#load(text);
@@ -115,7 +119,7 @@ export class KeyRing implements TransportKeys {
     } catch (error) {
       if (!(error instanceof KeyError)) throw error;
       if (this.#problem !== error.message) {
-        logger.error({ err: error, file: this.#file }, 'the key file cannot be used; the earlier keys stay');
+        logger?.error({ err: error, file: this.#file }, 'the key file cannot be used; the earlier keys stay');
       }
       this.#problem = error.message;
       return undefined;

@@ -120,6 +120,7 @@ export class MetaServer {
       unleased,
       connector: components.connector,
       health: components.health,
+      clusterKeys: components.clusterKeys,
       cluster: () => readCluster(replica.state),
       leadership: () => this.#leadership,
       clients: new ClientRegistry({

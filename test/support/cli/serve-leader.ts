@@ -34,6 +34,8 @@ export async function serveAsLeader(
     sessions: unexpected,
     links: unexpected,
     revokeOwnKey: unexpected,
+    keys: unexpected,
+    renewKey: unexpected,
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,

@@ -14,7 +14,7 @@ import { REPOSITORY } from '../../support/releases/fixtures.ts';
 const ONLY_DATA = ['init', 'join', 'up', 'down', 'migrate', 'meta load', 'meta check', 'meta recover'];
 /** These work on local files or on a mount point. All others must take all three options. */
 const NO_CLUSTER = [
-  ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers', 'disk add'],
+  ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key for-servers', 'disk add'],
   // The key of the last one is in a Secret of Kubernetes.
   ...['volume plugin', 'csi node', 'csi keys', 'csi linger'],
   ...['leave', 'readdress', 'install', 'version', 'completion', 'complete'],

@@ -44,6 +44,8 @@ async function serve(
     sessions: unexpected,
     links: unexpected,
     revokeOwnKey: unexpected,
+    keys: unexpected,
+    renewKey: unexpected,
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,

@@ -516,6 +516,8 @@ export interface KeyStatus {
   acceptsPlain: boolean;
   /** such connections now */
   plainConnections: number;
+  /** of the key that is being replaced */
+  oldFingerprint?: string | undefined;
 }
 
 export interface ServerAddress {
@@ -691,7 +693,11 @@ export interface Clients {
     | string
     | undefined;
   /** as in ClientList */
-  shelves?: Shelves | undefined;
+  shelves?:
+    | Shelves
+    | undefined;
+  /** the fingerprint of the leader's cluster key, unless it has two */
+  onlyKey?: string | undefined;
 }
 
 export interface ClientState {
@@ -759,7 +765,11 @@ export interface LinkState {
     | SharedLink
     | undefined;
   /** of its maker */
-  subtree?: Subtree | undefined;
+  subtree?:
+    | Subtree
+    | undefined;
+  /** a new cluster key has ended its token; only in the list of all links */
+  isDead?: boolean | undefined;
 }
 
 export interface LinkRefusal {
@@ -802,6 +812,8 @@ export interface RedeemRequest {
   /** absent: the newcomer is a client */
   server?: NewServer | undefined;
   dryRun: boolean;
+  /** of a client whose key is of an earlier cluster key */
+  formerKeyId?: string | undefined;
 }
 
 export interface NewServer {
@@ -839,7 +851,11 @@ export interface Welcome {
   /** every block node must be started with this number of copies */
   replicas: number;
   /** of the invitation */
-  usesMax?: number | undefined;
+  usesMax?:
+    | number
+    | undefined;
+  /** the client `name` has that key, or this claim has replaced it */
+  knowsFormerKey?: boolean | undefined;
 }
 
 export interface RedeemRefusal {
@@ -3980,7 +3996,13 @@ export const RequestCount: MessageFns<RequestCount> = {
 };
 
 function createBaseKeyStatus(): KeyStatus {
-  return { fingerprint: "", certificateExpiresSec: 0, acceptsPlain: false, plainConnections: 0 };
+  return {
+    fingerprint: "",
+    certificateExpiresSec: 0,
+    acceptsPlain: false,
+    plainConnections: 0,
+    oldFingerprint: undefined,
+  };
 }
 
 export const KeyStatus: MessageFns<KeyStatus> = {
@@ -3996,6 +4018,9 @@ export const KeyStatus: MessageFns<KeyStatus> = {
     }
     if (message.plainConnections !== 0) {
       writer.uint32(32).uint32(message.plainConnections);
+    }
+    if (message.oldFingerprint !== undefined) {
+      writer.uint32(42).string(message.oldFingerprint);
     }
     return writer;
   },
@@ -4043,6 +4068,14 @@ export const KeyStatus: MessageFns<KeyStatus> = {
             }
 
             message.plainConnections = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.oldFingerprint = reader.string();
             continue;
           }
         }
@@ -5205,7 +5238,7 @@ export const ClientsReply: MessageFns<ClientsReply> = {
 };
 
 function createBaseClients(): Clients {
-  return { clients: [], next: undefined, shelves: undefined };
+  return { clients: [], next: undefined, shelves: undefined, onlyKey: undefined };
 }
 
 export const Clients: MessageFns<Clients> = {
@@ -5218,6 +5251,9 @@ export const Clients: MessageFns<Clients> = {
     }
     if (message.shelves !== undefined) {
       Shelves.encode(message.shelves, writer.uint32(26).fork()).join();
+    }
+    if (message.onlyKey !== undefined) {
+      writer.uint32(34).string(message.onlyKey);
     }
     return writer;
   },
@@ -5257,6 +5293,14 @@ export const Clients: MessageFns<Clients> = {
             }
 
             message.shelves = Shelves.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.onlyKey = reader.string();
             continue;
           }
         }
@@ -5707,7 +5751,7 @@ export const Links: MessageFns<Links> = {
 };
 
 function createBaseLinkState(): LinkState {
-  return { link: undefined, subtree: undefined };
+  return { link: undefined, subtree: undefined, isDead: undefined };
 }
 
 export const LinkState: MessageFns<LinkState> = {
@@ -5717,6 +5761,9 @@ export const LinkState: MessageFns<LinkState> = {
     }
     if (message.subtree !== undefined) {
       Subtree.encode(message.subtree, writer.uint32(18).fork()).join();
+    }
+    if (message.isDead !== undefined) {
+      writer.uint32(24).bool(message.isDead);
     }
     return writer;
   },
@@ -5748,6 +5795,14 @@ export const LinkState: MessageFns<LinkState> = {
             }
 
             message.subtree = Subtree.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isDead = reader.bool();
             continue;
           }
         }
@@ -6029,7 +6084,7 @@ export const Invitations: MessageFns<Invitations> = {
 };
 
 function createBaseRedeemRequest(): RedeemRequest {
-  return { name: "", claim: "", server: undefined, dryRun: false };
+  return { name: "", claim: "", server: undefined, dryRun: false, formerKeyId: undefined };
 }
 
 export const RedeemRequest: MessageFns<RedeemRequest> = {
@@ -6045,6 +6100,9 @@ export const RedeemRequest: MessageFns<RedeemRequest> = {
     }
     if (message.dryRun !== false) {
       writer.uint32(32).bool(message.dryRun);
+    }
+    if (message.formerKeyId !== undefined) {
+      writer.uint32(42).string(message.formerKeyId);
     }
     return writer;
   },
@@ -6092,6 +6150,14 @@ export const RedeemRequest: MessageFns<RedeemRequest> = {
             }
 
             message.dryRun = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.formerKeyId = reader.string();
             continue;
           }
         }
@@ -6256,6 +6322,7 @@ function createBaseWelcome(): Welcome {
     rejoins: false,
     replicas: 0,
     usesMax: undefined,
+    knowsFormerKey: undefined,
   };
 }
 
@@ -6287,6 +6354,9 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.usesMax !== undefined) {
       writer.uint32(72).uint32(message.usesMax);
+    }
+    if (message.knowsFormerKey !== undefined) {
+      writer.uint32(80).bool(message.knowsFormerKey);
     }
     return writer;
   },
@@ -6374,6 +6444,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.usesMax = reader.uint32();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.knowsFormerKey = reader.bool();
             continue;
           }
         }

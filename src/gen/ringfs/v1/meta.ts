@@ -689,7 +689,11 @@ export interface Topology {
     | boolean
     | undefined;
   /** only from the leader, and if asked for */
-  registry?: RegistryUpdate | undefined;
+  registry?:
+    | RegistryUpdate
+    | undefined;
+  /** with `rights`, from level 7: fingerprints, the newest first */
+  clusterKeys: string[];
 }
 
 export interface MetaMember {
@@ -5730,6 +5734,7 @@ function createBaseTopology(): Topology {
     contentKey: undefined,
     hasTiers: undefined,
     registry: undefined,
+    clusterKeys: [],
   };
 }
 
@@ -5764,6 +5769,9 @@ export const Topology: MessageFns<Topology> = {
     }
     if (message.registry !== undefined) {
       RegistryUpdate.encode(message.registry, writer.uint32(1282).fork()).join();
+    }
+    for (const v of message.clusterKeys) {
+      writer.uint32(1290).string(v!);
     }
     return writer;
   },
@@ -5859,6 +5867,14 @@ export const Topology: MessageFns<Topology> = {
             }
 
             message.registry = RegistryUpdate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 161: {
+            if (tag !== 1290) {
+              break;
+            }
+
+            message.clusterKeys.push(reader.string());
             continue;
           }
         }

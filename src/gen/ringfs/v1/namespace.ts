@@ -1194,7 +1194,15 @@ export interface Credential {
   label: string;
   /** absent: it was made without this record */
   isToken?: boolean | undefined;
-  added: Time | undefined;
+  added:
+    | Time
+    | undefined;
+  /** fingerprint of the cluster key that has made it. Needs level 7. */
+  issuer?:
+    | string
+    | undefined;
+  /** of a key: 32 hexadecimal digits that name its public key. Needs level 7. */
+  holder?: string | undefined;
 }
 
 export interface ChangeCredentials {
@@ -1210,7 +1218,18 @@ export interface ChangeCredentials {
     | //
     /** key id; the client ends with its last credential */
     { $case: "leave"; value: string }
+    | //
+    /** needs level 7 */
+    { $case: "note"; value: CredentialNote }
     | undefined;
+}
+
+/** Sets these fields of a Credential. A holder is set only once. */
+export interface CredentialNote {
+  keyId: string;
+  /** without `holder`, only if the credential has no issuer */
+  issuer: string;
+  holder?: string | undefined;
 }
 
 /** The record of a link to a file or a directory. Its secret follows from `id` and the cluster key. */
@@ -10082,7 +10101,7 @@ export const Credentials: MessageFns<Credentials> = {
 };
 
 function createBaseCredential(): Credential {
-  return { keyId: "", label: "", isToken: undefined, added: undefined };
+  return { keyId: "", label: "", isToken: undefined, added: undefined, issuer: undefined, holder: undefined };
 }
 
 export const Credential: MessageFns<Credential> = {
@@ -10098,6 +10117,12 @@ export const Credential: MessageFns<Credential> = {
     }
     if (message.added !== undefined) {
       Time.encode(message.added, writer.uint32(34).fork()).join();
+    }
+    if (message.issuer !== undefined) {
+      writer.uint32(42).string(message.issuer);
+    }
+    if (message.holder !== undefined) {
+      writer.uint32(50).string(message.holder);
     }
     return writer;
   },
@@ -10147,6 +10172,22 @@ export const Credential: MessageFns<Credential> = {
             message.added = Time.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.issuer = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -10178,6 +10219,9 @@ export const ChangeCredentials: MessageFns<ChangeCredentials> = {
         break;
       case "leave":
         writer.uint32(34).string(message.change.value);
+        break;
+      case "note":
+        CredentialNote.encode(message.change.value, writer.uint32(42).fork()).join();
         break;
     }
     return writer;
@@ -10226,6 +10270,82 @@ export const ChangeCredentials: MessageFns<ChangeCredentials> = {
             }
 
             message.change = { $case: "leave", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.change = { $case: "note", value: CredentialNote.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCredentialNote(): CredentialNote {
+  return { keyId: "", issuer: "", holder: undefined };
+}
+
+export const CredentialNote: MessageFns<CredentialNote> = {
+  encode(message: CredentialNote, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keyId !== "") {
+      writer.uint32(10).string(message.keyId);
+    }
+    if (message.issuer !== "") {
+      writer.uint32(18).string(message.issuer);
+    }
+    if (message.holder !== undefined) {
+      writer.uint32(26).string(message.holder);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CredentialNote {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCredentialNote();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keyId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.issuer = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.holder = reader.string();
             continue;
           }
         }

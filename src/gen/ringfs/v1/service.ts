@@ -53,6 +53,7 @@ import {
 import { BackupJobReply, BackupJobRequest } from "./backup_schedules.ts";
 import { BlockReply, BlockRequest } from "./block.ts";
 import { HealthReply, HealthRequest } from "./health.ts";
+import { KeysReply, KeysRequest, RenewKeyReply, RenewKeyRequest } from "./keys.ts";
 import { MetaReply, MetaRequest } from "./meta.ts";
 import { SetVotersGoal } from "./namespace.ts";
 import { RaftAck, RaftEnvelope, SnapshotDone, SnapshotPart } from "./raft.ts";
@@ -255,6 +256,24 @@ export const AdminService = {
     responseSerialize: (value: InvitationsReply): Buffer => Buffer.from(InvitationsReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): InvitationsReply => InvitationsReply.decode(value),
   },
+  manageKeys: {
+    path: "/ringfs.v1.Admin/ManageKeys" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: KeysRequest): Buffer => Buffer.from(KeysRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): KeysRequest => KeysRequest.decode(value),
+    responseSerialize: (value: KeysReply): Buffer => Buffer.from(KeysReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): KeysReply => KeysReply.decode(value),
+  },
+  renewKey: {
+    path: "/ringfs.v1.Admin/RenewKey" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RenewKeyRequest): Buffer => Buffer.from(RenewKeyRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RenewKeyRequest => RenewKeyRequest.decode(value),
+    responseSerialize: (value: RenewKeyReply): Buffer => Buffer.from(RenewKeyReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RenewKeyReply => RenewKeyReply.decode(value),
+  },
   redeem: {
     path: "/ringfs.v1.Admin/Redeem" as const,
     requestStream: false as const,
@@ -351,6 +370,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   manageLinks: handleUnaryCall<LinksRequest, LinksReply>;
   revokeOwnKey: handleUnaryCall<RevokeOwnKeyRequest, DoneReply>;
   manageInvitations: handleUnaryCall<InvitationsRequest, InvitationsReply>;
+  manageKeys: handleUnaryCall<KeysRequest, KeysReply>;
+  renewKey: handleUnaryCall<RenewKeyRequest, RenewKeyReply>;
   redeem: handleUnaryCall<RedeemRequest, RedeemReply>;
   keepVoters: handleUnaryCall<SetVotersGoal, DoneReply>;
   backupJob: handleUnaryCall<BackupJobRequest, BackupJobReply>;

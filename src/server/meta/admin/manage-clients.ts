@@ -22,6 +22,7 @@ interface ManageClientsComponents {
   readonly connections: () => readonly ClientConnection[];
   /** Has mounts send their pending changes. */
   readonly flush: () => Promise<unknown>;
+  readonly clusterKeys?: (() => readonly string[]) | undefined;
 }
 
 type Result = NonNullable<ClientsReply['result']>;
@@ -31,7 +32,7 @@ type Result = NonNullable<ClientsReply['result']>;
  * and it throws what `Replica.propose` throws.
  */
 export async function manageClients(
-  { replica, timers, clients, connections, flush }: ManageClientsComponents,
+  { replica, timers, clients, connections, flush, clusterKeys }: ManageClientsComponents,
   { change, ...part }: ClientsRequest,
 ): Promise<Result> {
   try {
@@ -49,7 +50,9 @@ export async function manageClients(
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
     await clients.refresh();
-    return { $case: 'clients', value: await listClients(replica.state, clients.table, connections(), part) };
+    const value = await listClients(replica.state, clients.table, connections(), part);
+    const keys = clusterKeys?.() ?? [];
+    return { $case: 'clients', value: keys.length === 1 ? { ...value, onlyKey: keys[0] } : value };
   } catch (error) {
     if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
       return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };

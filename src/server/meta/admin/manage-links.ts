@@ -1,28 +1,43 @@
 import { FsError } from '../../../base/errno.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { readClientsAmong } from '../../../core/namespace/client-shelves.ts';
+import { credentialsOf, generationOf } from '../../../core/namespace/credentials.ts';
 import { openLinks, readLinks } from '../../../core/namespace/links.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { LinkState, Links, LinksRequest } from '../../../gen/ringfs/v1/admin.ts';
+import type { ClientRights, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { proposeOrFail } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 import { clusterTime } from '../requests/context.ts';
+
+interface ManageLinksComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  /** The fingerprints of the cluster keys. */
+  readonly accepted: readonly string[];
+}
 
 /**
  * Makes a change if the request has one, and lists the open links. Throws FsError for a refusal,
  * and what `Replica.propose` throws.
  */
 export async function manageLinks(
-  { replica, timers }: { readonly replica: Replica; readonly timers: Timers },
+  { replica, timers, accepted }: ManageLinksComponents,
   { login, ask }: LinksRequest,
 ): Promise<Links> {
   await replica.readBarrier();
   const now = clusterTime(timers);
   const nowSec = now.sec;
-  const list = (id?: string): Promise<Found> => find(replica.state, nowSec, { id, maker: login?.name });
+  const list = async (id?: string): Promise<Found> => {
+    const { links, gone } = await find(replica.state, nowSec, accepted, { id, maker: login?.name });
+    // Only an administrator sees dead links.
+    if (login === undefined && ask === undefined) return { links, gone };
+    const dead = links.flatMap(({ link, isDead }) => (isDead === true && link?.id) || []);
+    return { links: links.filter(({ isDead }) => isDead !== true), gone: [...gone, ...dead] };
+  };
   if (ask?.$case === 'add') {
     if (login === undefined) throw new FsError('EINVAL', 'a link needs a maker');
     const { lifeSec, ...target } = ask.value;
@@ -46,9 +61,14 @@ interface Found {
   readonly gone: string[];
 }
 
+/** A link ends with the token that has made it. */
+const hasDeadToken = ({ keyId }: SharedLink, maker: ClientRights, accepted: readonly string[]): boolean =>
+  credentialsOf(maker).some((each) => each.keyId === keyId && generationOf(each, accepted) === 'dead');
+
 async function find(
   state: RowSource,
   nowSec: number,
+  accepted: readonly string[],
   wanted: { readonly id: string | undefined; readonly maker: string | undefined },
 ): Promise<Found> {
   const fitting = (await readLinks(state)).filter(
@@ -70,9 +90,10 @@ async function find(
   return {
     links: open
       .filter(({ link }) => living.has(link.ino))
-      .map(({ link, maker: { subtree } }) => ({
+      .map(({ link, maker }) => ({
         link,
-        subtree: subtree && (subtrees.get(subtree.ino) ?? subtree),
+        subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
+        isDead: hasDeadToken(link, maker, accepted) || undefined,
       })),
     gone: open.filter(({ link }) => !living.has(link.ino)).map(({ link }) => link.id),
   };

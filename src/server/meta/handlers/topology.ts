@@ -1,3 +1,4 @@
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { listBlockNodes } from '../../../core/namespace/read.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import type { Topology, TopologyRequest } from '../../../gen/ringfs/v1/meta.ts';
@@ -11,6 +12,7 @@ import type { ServerContext } from '../requests/context.ts';
  */
 export async function topology(ctx: ServerContext, request: TopologyRequest): Promise<Topology> {
   const [cluster, nodes] = await Promise.all([ctx.cluster(), nodesOf(ctx, request)]);
+  const mayRenew = ctx.rights !== undefined && levelOf(cluster) >= LEVEL.keyIssuers;
   return {
     clusterId: cluster?.clusterId ?? '',
     leaderId: ctx.replica.leader()?.id ?? '',
@@ -19,6 +21,7 @@ export async function topology(ctx: ServerContext, request: TopologyRequest): Pr
     replicas: cluster?.replicas ?? 0,
     appliedIndex: ctx.replica.appliedIndex(),
     rights: ctx.rights,
+    clusterKeys: mayRenew ? [...(ctx.clusterKeys?.() ?? [])] : [],
     contentKey: cluster?.contentKey,
     hasTiers: (await readTiers(ctx.replica.state)).tiers.length > 0 ? true : undefined,
   };

@@ -41,6 +41,8 @@ export interface MetaServerComponents {
   readonly listCopies?: ListCopies;
   /** Undefined: reports of health are ignored. */
   readonly health?: ClusterHealth | undefined;
+  /** The fingerprints of the cluster keys, the newest first. Undefined: there are none. */
+  readonly clusterKeys?: (() => readonly string[]) | undefined;
 }
 
 /** The context of every request. */
@@ -58,6 +60,7 @@ export interface ServerContext {
   readonly connector: RpcConnector<MetaRequest, MetaReply> | undefined;
   readonly clients: ClientRegistry;
   readonly health?: ClusterHealth | undefined;
+  readonly clusterKeys?: MetaServerComponents['clusterKeys'];
   /** Of the asking client, if it has a key of its own. */
   readonly rights?: ClientRights | undefined;
 }

@@ -72,6 +72,27 @@ describe('the credentials of a client', () => {
     );
   });
 
+  it('have an issuer and a holder from level 7 on, and never another holder', () => {
+    const { apply, change, clients } = site();
+    const note = (n: number, issuer: string, holder?: string): string =>
+      change({ $case: 'note', value: { keyId: keyOf(n), issuer, holder } });
+    const noted = () =>
+      credentialsOf(clients()[0]!).map(({ issuer, holder }) => `${issuer ?? '-'}${holder ?? '-'}`);
+    change({
+      $case: 'add',
+      value: { keyId: keyOf(2), label: 'key', added: undefined, issuer: 'a', holder: 'x' },
+    });
+    assert.deepEqual([note(1, 'a'), noted()], ['incomplete', ['--', '--']]);
+    apply({ $case: 'raiseLevel', value: { level: LEVEL.keyIssuers } });
+    assert.deepEqual(
+      [note(1, 'a'), note(1, 'b'), note(2, 'a', 'x'), note(2, 'b', 'x')],
+      ['ok', 'ok', 'ok', 'ok'],
+    );
+    assert.match(note(2, 'c', 'y'), /another key file/);
+    assert.match(note(3, 'c', 'y'), /has ended/);
+    assert.deepEqual(noted(), ['a-', 'bx']);
+  });
+
   it('end one by one, also for a gateway that reads only the first', () => {
     const { add, change, clients, admitted } = site();
     add(2);

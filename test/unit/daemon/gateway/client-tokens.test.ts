@@ -75,4 +75,27 @@ describe('the token of a client', () => {
     answers = true;
     assert.equal(await tokens.find(token), undefined);
   });
+
+  it('of the old key works until the leader ends that key, whatever the file of the gateway has', async () => {
+    const timers = new SteppedTimers();
+    let onlyKey: string | undefined;
+    const list = async () => ({
+      clients: [{ ...ALICE, readOnly: false, added: undefined }],
+      version: 0,
+      onlyKey,
+    });
+    const tokens = new ClientTokens({
+      keys: { clusterKey: BOTH },
+      timers,
+      list,
+      accountsOf: async () => new Map(),
+    });
+    const [old, fresh] = [OLD.tokenOf(ALICE), NEW.tokenOf(ALICE)];
+    assert.equal((await tokens.find(old))?.name, ALICE.name);
+    assert.deepEqual((await tokens.named(ALICE.name))?.tokens, [fresh, old]);
+    onlyKey = NEW.fingerprint;
+    timers.advance(TOKEN_CLIENTS_AGE_MS + 1);
+    assert.equal(await tokens.find(old), undefined);
+    assert.deepEqual((await tokens.named(ALICE.name))?.tokens, [fresh]);
+  });
 });

@@ -36,6 +36,8 @@ describe('a dump over gRPC', () => {
       sessions: unused,
       links: unused,
       revokeOwnKey: unused,
+      keys: unused,
+      renewKey: unused,
       invitations: unused,
       redeem: unused,
       keepVoters: unused,
