@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { serveMail, serveWebhook } from '../support/net/recipients.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
-import { runRingfs } from '../support/processes/run-ringfs.ts';
+import { fails, runRingfs } from '../support/processes/run-ringfs.ts';
 import { ServerGroup } from '../support/processes/server-group.ts';
 import { until } from '../support/processes/test-cluster.ts';
 
@@ -66,6 +66,8 @@ it('alerts and backups outlive the server that took them, and no output has thei
   const [{ record }] = JSON.parse(await run('backup', 'run', '--json')).schedules;
   assert.ok(record.madeMs > 0 && record.madeBy !== leader);
   assert.match(await run('backup', 'list', place, '--password-file', password), /│ \/ /);
+  renameSync(place, `${place}.unmounted`);
+  await fails(/its backups are gone/, ...schedule, '--servers', group.addresses());
   await group.kill(group.founders.find((id) => id !== leader)!);
   await mailWith('there is no leader');
   await until('the webhook has it too', () =>

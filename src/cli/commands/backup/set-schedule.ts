@@ -5,6 +5,7 @@ import { withFiles } from '../../../admin/file-session.ts';
 import { failuresText } from '../../../admin/health/backup-report.ts';
 import { recordOf, type StoredBackups, withRecord } from '../../../admin/settings/backup-schedules.ts';
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
+import { BackupError } from '../../../backup/backup-error.ts';
 import type { Backup } from '../../../backup/manifests.ts';
 import { claim } from '../../../backup/marker.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
@@ -83,7 +84,7 @@ export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<
   const settings = await settingsOf(place, flags, before);
   const { path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays, password = '' } = settings;
   const plan = { place, path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays };
-  const removed = await preparePlace(settings);
+  const removed = await preparePlace(settings, before !== undefined);
   const isNewRotation = before === undefined || rotationOf(before.plan!) !== rotationOf(plan);
   if (isNewRotation && removed.length > 0 && flags.dryRun !== true && flags.yes !== true) {
     throw new CliError(
@@ -127,7 +128,7 @@ function othersThan(place: string, { settings }: StoredBackups): BackupSchedule[
 }
 
 /** Takes an empty place for this cluster. Returns the backups that the rotation would delete. */
-function preparePlace(flags: Settings): Promise<Backup[]> {
+function preparePlace(flags: Settings, isScheduled: boolean): Promise<Backup[]> {
   return withFiles(flags, ({ client }) =>
     withPlace(flags.place, flags, async (place) => {
       if (knownLevel(client.meta.stamp) < LEVEL.settings) {
@@ -136,7 +137,12 @@ function preparePlace(flags: Settings): Promise<Backup[]> {
           'run: ringfs cluster upgrade',
         );
       }
-      await checkPlace(place, flags);
+      if (!(await checkPlace(place, flags)) && isScheduled) {
+        throw new BackupError(
+          'it has a schedule, but its backups are gone',
+          'mount its disk; to begin a new place there, first run: ringfs backup unschedule',
+        );
+      }
       const { removed, marker } = await planOf(place, client, flags);
       if (flags.dryRun !== true) await claim(place.store, marker, false);
       return removed;
