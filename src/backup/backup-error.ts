@@ -18,3 +18,6 @@ export class DamageError extends BackupError {
     super(message, 'see what is affected with: ringfs backup verify');
   }
 }
+
+/** Another run has the lock of the place, or had it when it was killed. */
+export class PlaceBusy extends BackupError {}

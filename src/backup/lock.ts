@@ -5,7 +5,7 @@ import { msOfInstant } from '../base/instant.ts';
 import type { Random } from '../base/random.ts';
 import type { TimerHandle, Timers } from '../ports/clock.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
-import { BackupError } from './backup-error.ts';
+import { BackupError, PlaceBusy } from './backup-error.ts';
 import { LOCK_AGE_MS_MAX, LOCK_RENEWAL_MS } from './limits.ts';
 import { decoded } from './named-objects.ts';
 
@@ -171,7 +171,7 @@ export class Lock {
         await store.delete([name]);
         broken.push(note?.work ?? 'prune');
       } else if (note.work === 'prune' || this.#work === 'prune') {
-        throw new BackupError(
+        throw new PlaceBusy(
           `${note.holder} is ${note.work === 'prune' ? 'pruning' : 'making a backup'} there`,
           `try again later; the lock of a killed run ends after ${LOCK_AGE_MS_MAX / 60_000} minutes, or when you delete ${name}`,
         );

@@ -20,7 +20,7 @@ function riskOf({ record }: BackupShown, nowMs: number): Finding | undefined {
   if (failures.length > 0) {
     const again = 'it is tried again by itself, or now with: ringfs backup run';
     const advice = [failures[0]!.advice, again].filter((text) => text !== '').join('; ');
-    return warning(`the backup to ${place} has failed ${failuresText(failures)}`, advice);
+    return warning(`the backup job for ${place} has failed ${failuresText(failures)}`, advice);
   }
   if (ageMs === undefined) return undefined;
   const advice = attempt ? `see the log of ${attempt.server}, which is at work` : 'see the log of the leader';

@@ -95,6 +95,7 @@ export async function rotate(rotation: Rotation, flags: RotateFlags): Promise<vo
   }
   const key = next === undefined ? await begin(rotation) : next === own.fingerprint ? own : draft!;
   await handOver(rotation, servers, key, old);
+  say(`new backups need the new key: store a copy of ${file} in a safe place, beside the earlier copy`);
   const accepted = [key.fingerprint, old];
   const isEnding = flags.finish === true || servers.some((server) => server.accepted.join() === next);
   await awaitClients(rotation, accepted);
@@ -179,7 +180,7 @@ async function finish(rotation: Rotation, [next = '', old]: readonly string[]): 
   }
   await keepOnly(servers, next);
   if (keyIn(file).fingerprints.length > 1) dropOldClusterKey(file);
-  say(`ended the key ${old}; store a copy of ${file} in a safe place`);
+  say(`ended the key ${old}; earlier backups still need it, so make a new backup`);
 }
 
 /** Throws CliError if a setting may still need the old key. */

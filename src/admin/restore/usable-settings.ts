@@ -1,6 +1,6 @@
 import { NO_SETTINGS } from '../../backup/settings.ts';
 import { ROOT_INO } from '../../base/ids.ts';
-import { withCredentials } from '../../core/namespace/credentials.ts';
+import { credentialsOf, withCredentials } from '../../core/namespace/credentials.ts';
 import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
 import type { SavedSettings } from '../../gen/ringfs/v1/saved_settings.ts';
 import type { SettingsWrap } from '../../io/tls/cluster-key.ts';
@@ -25,9 +25,15 @@ export function usableSettings(
   }
   const services = saved.services.filter(({ sealed }) => oldKey?.open(sealed) !== undefined);
   const locked = saved.services.filter((each) => !services.includes(each)).map(({ name }) => name);
-  const ofNewKey = oldKey === undefined && {
-    clients: saved.clients.map((client) => withCredentials(client, [])),
-    links: [],
+  // The leader would take its own key for an issuer that is not recorded.
+  const issuer = saved.cluster?.keyFingerprint || undefined;
+  const clients = saved.clients.map((client) => {
+    if (oldKey === undefined) return withCredentials(client, []);
+    const all = credentialsOf(client).map((each) => ({ ...each, issuer: each.issuer ?? issuer }));
+    return issuer === undefined ? client : withCredentials(client, all);
+  });
+  return {
+    settings: { ...saved, services, clients, links: oldKey === undefined ? [] : saved.links },
+    locked,
   };
-  return { settings: { ...saved, services, ...ofNewKey }, locked };
 }

@@ -56,6 +56,10 @@ async function printStatus(cluster: ClusterClient, flags: ClusterFlags): Promise
   ]);
   const { length: users } = holders.filter(({ state }) => state === 'old');
   const need = users === 0 ? '' : `, and ${numbered(users, 'holder needs', 'holders need')} it`;
+  const isInterrupted = servers.some((server) => server.accepted[0] !== key);
+  const next = isInterrupted
+    ? 'some servers lack the new one, so repeat: ringfs key rotate'
+    : 'end it with: ringfs key rotate --finish';
   report(flags, { key, oldKey, servers: rows, holders }, [
     ...table(['server', 'address', 'accepts'], serverCells),
     ...(holders.length === 0 ? [] : table(['name', 'has', 'label', 'connected from'], holderCells)),
@@ -63,7 +67,7 @@ async function printStatus(cluster: ClusterClient, flags: ClusterFlags): Promise
     ...silent.map(({ reason }) => reason),
     oldKey === null
       ? `the key of the cluster is ${key}, and no server that answers accepts another`
-      : `the old key ${oldKey} still opens the cluster${need}; end it with: ringfs key rotate --finish`,
+      : `the old key ${oldKey} still opens the cluster${need}; ${next}`,
   ]);
 }
 

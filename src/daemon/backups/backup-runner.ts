@@ -96,7 +96,9 @@ export class BackupRunner {
     const created = await this.#create(schedule, false, signal);
     const verify = created.failure === undefined ? verifyCommand(schedule, job.beganMs) : undefined;
     const { failure } = verify === undefined ? created : await this.#c.run(verify, signal);
-    job.outcome = { hasMade: created.failure === undefined || created.hasMade, failure };
+    const hasMade = created.failure === undefined || created.hasMade;
+    const reason = `${hasMade ? 'the backup was made, but ' : ''}${failure?.reason}`;
+    job.outcome = { hasMade, failure: failure && { ...failure, reason } };
   }
 
   async #create(schedule: BackupSchedule, isCheck: boolean, signal: AbortSignal): Promise<CommandOutcome> {

@@ -86,6 +86,12 @@ describe('the settings in a backup', () => {
     assert.deepEqual(bytesOf(await readSettings(await backups.open(), backup)), bytesOf(settings));
   });
 
+  it('give a credential without an issuer the key of the backup', () => {
+    const cluster = { name: 'a', replicas: 3, votersGoal: 0, keyFingerprint: 'then' };
+    const [client] = usableSettings({ ...settingsOf(2, 3), cluster }, wrapOf(1)).settings.clients;
+    assert.deepEqual([...new Set(client!.credentials!.all.map(({ issuer }) => issuer))], ['then']);
+  });
+
   it('lose what needs the old key, if the cluster has another one', () => {
     const saved = settingsOf(2, 3);
     assert.deepEqual(usableSettings(saved, wrapOf(1)), { settings: saved, locked: [] });

@@ -3,6 +3,7 @@ import { withFiles } from '../../../admin/file-session.ts';
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
 import { fetchSettings } from '../../../admin/restore/cluster-settings.ts';
 import { succeededEpochs } from '../../../admin/restore/take-over.ts';
+import { PlaceBusy } from '../../../backup/backup-error.ts';
 import { type CreateComponents, createBackup, originOf } from '../../../backup/create.ts';
 import { type Backup, readManifests, timeOf } from '../../../backup/manifests.ts';
 import { checkClaim, checkOwner, type Marker, readMarker } from '../../../backup/marker.ts';
@@ -148,6 +149,10 @@ async function createAndPrune(
       place.scratch.clear();
       pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
     }
+  } catch (error) {
+    // The lock may be that of a server that has died in its backup.
+    if (flags.scheduled !== true || !(error instanceof PlaceBusy)) throw error;
+    warn(printable(`the next run will delete the old backups, because ${error.message}`));
   } finally {
     // The backup is reported even if its prune fails.
     const json = {

@@ -9,8 +9,11 @@ import { TargetInUse } from '../../../backup/backup-error.ts';
 import { shortName } from '../../../backup/manifests.ts';
 import { defined } from '../../../base/assert.ts';
 import { REPLICAS_DEFAULT } from '../../../base/limits.ts';
+import { credentialsOf, generationOf } from '../../../core/namespace/credentials.ts';
 import { holdsServices, isFilling, RESTORER } from '../../../core/namespace/restoration.ts';
 import { RestoreStage } from '../../../gen/ringfs/v1/restoration.ts';
+import type { SavedSettings } from '../../../gen/ringfs/v1/saved_settings.ts';
+import { ClusterKey } from '../../../io/tls/cluster-key.ts';
 import { CLUSTER_TIMEOUT_MS, clusterOf } from '../../../setup/become-member.ts';
 import { freeBytesFor } from '../../../setup/checks.ts';
 import { say } from '../../../setup/execute.ts';
@@ -20,7 +23,7 @@ import { findOldKey, type OldKey } from '../../../setup/old-key.ts';
 import type { MachineRecord } from '../../../setup/record.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { typesYes } from '../../../text/confirm.ts';
-import { formatBytes } from '../../../text/output.ts';
+import { formatBytes, numbered } from '../../../text/output.ts';
 import { hasTerminal, printable, warn } from '../../../text/terminal-text.ts';
 import { RETRY_SECONDS_DEFAULT } from '../../definitions/backup.ts';
 import type { InitFlags } from '../../definitions/setup.ts';
@@ -70,6 +73,7 @@ class ClusterRestore implements Restorer {
     say(`The backup is ${textOf(backup)}: ${sumsText(jsonOf(backup))}.`);
     if (settings !== undefined) say(`It has ${settingsText(settings)}.`);
     else warn('this backup has only files, because an earlier release or the key of a client has made it');
+    if (key !== undefined && settings !== undefined) warnOfOtherKeys(key, settings);
     warnOfSpace(jsonOf(backup).bytes, server.data);
     if (key === undefined && settings !== undefined) await acceptNewKey(flags);
     const { name, replicas = REPLICAS_DEFAULT } = settings?.cluster ?? {};
@@ -186,8 +190,21 @@ function checkOldKey(key: OldKey, { settings }: WholeBackup, { encrypt, force }:
   if (wanted === '' || key.fingerprints.includes(wanted) || force === true) return;
   throw new CliError(
     `${key.file} has the key ${key.fingerprints.join(' and ')}, but at the time of the backup the cluster had ${wanted}`,
-    'name that key with --old-key; if the clients have got this one since, add --force',
+    'name that key with --old-key; if the clients have got this one since, name a file with both lines, the newer first, or add --force',
   );
+}
+
+/** After a replacement of the key, parts of a backup can depend on another one than `key`. */
+function warnOfOtherKeys(key: OldKey, saved: SavedSettings): void {
+  const { settings, locked } = usableSettings(saved, ClusterKey.parse(key.text).settingsWrap);
+  const credentials = settings.clients.flatMap((client) => credentialsOf(client));
+  const { length: dead } = credentials.filter((each) => generationOf(each, key.fingerprints) === 'dead');
+  const lost = [
+    ...(dead === 0 ? [] : [numbered(dead, 'key or token', 'keys or tokens')]),
+    ...locked.map((name) => `the settings of the ${name}`),
+  ];
+  if (lost.length > 0)
+    warn(`these depend on a key that ${key.file} lacks, and will not work: ${lost.join(', ')}`);
 }
 
 /** Without a terminal, a script runs the command, and is not asked. */

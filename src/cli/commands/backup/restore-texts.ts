@@ -48,7 +48,7 @@ export function clientLines(
   }
   const [former = 'OLD'] = formerAddresses;
   return [
-    'Keys, tokens and links work as at the time of the backup, also those that were revoked since.',
+    'Keys, tokens and links of this cluster key work as at the time of the backup, also those that were revoked since.',
     'Revoke these again; see: ringfs client list, and ringfs link list',
     ...(formerAddresses.includes(address)
       ? []

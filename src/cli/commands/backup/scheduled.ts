@@ -29,7 +29,7 @@ async function shownOf(flags: ClusterFlags, typed?: string): Promise<BackupShown
   throw new CliError(printable(`no backup to ${typed} is scheduled`), 'see: ringfs backup schedules');
 }
 
-function linesOf({ plan, record, hasPassword, endpoint }: BackupShown): string[] {
+function linesOf({ plan, record, hasPassword, endpoint }: BackupShown, isHeld = false): string[] {
   const { madeMs, madeBy, attempt, failures } = record!;
   const when = (ms: number): string => whenText(new Date(ms));
   return [
@@ -38,19 +38,20 @@ function linesOf({ plan, record, hasPassword, endpoint }: BackupShown): string[]
     madeMs === 0 ? '  no backup has been made yet' : `  the last one began at ${when(madeMs)}, on ${madeBy}`,
     ...(failures.length > 0 ? [`  the last run has failed ${failuresText(failures)}`] : []),
     attempt === undefined
-      ? `  the next one begins at ${when(dueMs(record!, plan!, Date.now()))}`
+      ? `  the next one begins ${isHeld ? 'after a take-over' : `at ${when(dueMs(record!, plan!, Date.now()))}`}`
       : `  ${attempt.server} has been at work since ${when(attempt.beganMs)}`,
   ].map(printable);
 }
 
 export async function runSchedules(flags: ClusterFlags): Promise<void> {
   const schedules = await shownOf(flags);
+  const isHeld = schedules.length > 0 && (await isOnHold(flags));
   report(
     flags,
     { schedules },
-    schedules.length === 0 ? ['no backup is scheduled'] : schedules.flatMap(linesOf),
+    schedules.length === 0 ? ['no backup is scheduled'] : schedules.flatMap((each) => linesOf(each, isHeld)),
   );
-  if (schedules.length > 0 && (await isOnHold(flags))) warn(`${HELD}\n  ${TAKE_OVER}`);
+  if (isHeld) warn(`${HELD}\n  ${TAKE_OVER}`);
 }
 
 export async function runUnschedule(typed: string, flags: ClusterFlags): Promise<void> {
@@ -86,11 +87,15 @@ export async function runNow(typed: string | undefined, flags: ClusterFlags): Pr
     await new SystemTimers().sleep(POLL_INTERVAL_MS);
     schedules = await shownOf(flags, typed);
   }
-  report(flags, { schedules }, schedules.flatMap(linesOf));
+  report(
+    flags,
+    { schedules },
+    schedules.flatMap((each) => linesOf(each)),
+  );
   const failed = schedules.find(({ record }) => record!.failures.length > 0)?.record;
   if (failed === undefined) return;
   throw new CliError(
-    printable(`the backup to ${failed.place} has failed`),
+    printable(`the backup job for ${failed.place} has failed`),
     failed.failures[0]!.advice || undefined,
   );
 }

@@ -127,7 +127,7 @@ describe('scheduled backups', () => {
     Object.assign(now, { down: ['s3'], outcomes: { 's1 create': FULL, 's2 create': FULL } });
     assert.deepEqual(await after(5), ['s1 create', 's2 create']);
     assert.deepEqual(await risks(), [
-      'the backup to s3://b/p has failed on s1, s2: full; on s3: it does not answer',
+      'the backup job for s3://b/p has failed on s1, s2: full; on s3: it does not answer',
     ]);
     now.outcomes = {};
     assert.deepEqual(await after(5), []);
@@ -139,7 +139,9 @@ describe('scheduled backups', () => {
       const { now, after, risks } = await site();
       now.outcomes = outcomes as typeof now.outcomes;
       assert.ok((await after(5)).every((command) => command.startsWith('s1')));
-      assert.deepEqual(await risks(), ['the backup to s3://b/p has failed on s1: full']);
+      assert.deepEqual(await risks(), [
+        'the backup job for s3://b/p has failed on s1: the backup was made, but full',
+      ]);
     }
   });
 
