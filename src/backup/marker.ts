@@ -187,3 +187,10 @@ export async function claim(store: ObjectStore, own: Marker, adopts: boolean): P
   const copy = await readObject(store, MARKER_COPY);
   if (copy === undefined || !equalBytes(copy, bytes)) await store.put(MARKER_COPY, bytes);
 }
+
+/** Takes back the claim of a new place, unless a run has begun there. Throws ObjectStoreError. */
+export async function unclaim(store: ObjectStore): Promise<void> {
+  const markers = [MARKER_COPY, MARKER];
+  for await (const name of store.list('')) if (!markers.includes(name)) return;
+  await store.delete(markers);
+}

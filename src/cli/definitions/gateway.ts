@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { GATEWAY_PORT_DEFAULT } from '../../base/limits.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
-import { integer } from '../../text/values.ts';
+import { parsePort } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
 
@@ -17,6 +17,15 @@ const NAMES_MAX = 64;
 /** The last label is no number, because a browser would read the name as an address. */
 const HOST_NAME =
   /^(?=.{1,253}$)([a-z\d]([a-z\d-]{0,61}[a-z\d])?\.)*(?!\d+$)[a-z\d]([a-z\d-]{0,61}[a-z\d])?$/;
+
+/** The unit of a server may not listen below this port. */
+const PORT_MIN = 1024;
+
+function parseServerPort(text: string): number {
+  const port = parsePort(text);
+  if (port >= PORT_MIN) return port;
+  throw new InvalidArgumentError(`A server may not use a port below ${PORT_MIN}. Leave that one to a proxy.`);
+}
 
 function parseNames(text: string): readonly string[] {
   const names = text === 'none' ? [] : text.split(',').map((name) => name.trim().toLowerCase());
@@ -35,7 +44,7 @@ export function addGateway(root: Command) {
   const add = (name: string) => askingLeader(gateway.command(name), 'give up after this time');
   const enable = add('enable')
     .description('turn it on, or change these settings; the others stay')
-    .option('--port <port>', `port of HTTPS (at first: ${GATEWAY_PORT_DEFAULT})`, integer(1, 65_535))
+    .option('--port <port>', `port of HTTPS (at first: ${GATEWAY_PORT_DEFAULT})`, parseServerPort)
     .option(
       '--names <host,...>',
       'names and addresses that people type, besides those of the servers; or none',

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EncryptedStore } from '../../../src/backup/encrypted-store.ts';
 import { readManifests } from '../../../src/backup/manifests.ts';
-import { readMarker, withPassword } from '../../../src/backup/marker.ts';
+import { claim, readMarker, unclaim, withPassword } from '../../../src/backup/marker.ts';
 import { repair } from '../../../src/backup/repair.ts';
 import { Repository } from '../../../src/backup/repository.ts';
 import { verify } from '../../../src/backup/verify.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { checkScheduledFolder } from '../../../src/cli/commands/backup/scheduled-folder.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import { MemoryObjectStore } from '../../support/objects/memory-object-store.ts';
 
@@ -62,6 +63,24 @@ describe('a place with a password', () => {
     await backups.create();
     const store = await withPassword(backups.store, PASSWORD, random);
     await assert.rejects(backups.create({ store }), /these backups have no password/);
+  });
+});
+
+describe('a place for a schedule', () => {
+  it('lies on no RingFS mount', () => {
+    const mounts = '1 0 8:1 / / rw - ext4 /dev/sda rw\n2 1 0:50 / /absent/tree rw - fuse.ringfs a:1 rw\n';
+    assert.throws(() => checkScheduledFolder('/absent/tree/backups', mounts), /RingFS mount \/absent\/tree/);
+    checkScheduledFolder('/absent/treehouse', mounts);
+  });
+
+  test('is given back only while it has no backup', async (backups) => {
+    const store = await withPassword(backups.store, PASSWORD, random);
+    await claim(store, { identity: 'one', contentKey: '' }, false);
+    await unclaim(store);
+    assert.equal(backups.store.objects.size, 0);
+    await backups.create();
+    await unclaim(backups.store);
+    assert.ok(await readMarker(backups.store));
   });
 });
 

@@ -7,7 +7,7 @@ import { recordOf, type StoredBackups, withRecord } from '../../../admin/setting
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { Backup } from '../../../backup/manifests.ts';
-import { claim } from '../../../backup/marker.ts';
+import { claim, unclaim } from '../../../backup/marker.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import { BACKUP_SCHEDULES_MAX, SCHEDULE_DEFAULTS } from '../../../core/rules/backup-schedules.ts';
@@ -30,6 +30,7 @@ import { atPath } from '../files/paths.ts';
 import { checkPlace, planOf } from './create.ts';
 import { jsonOf, textOf } from './report.ts';
 import { giveToServer, placeNameOf, planText, schedulesOf } from './schedule-store.ts';
+import { checkScheduledFolder, hiddenAdvice } from './scheduled-folder.ts';
 import { passwordOf, withPlace } from './session.ts';
 
 /** A server ends its check first, so that it can say why. */
@@ -84,7 +85,7 @@ export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<
   const settings = await settingsOf(place, flags, before);
   const { path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays, password = '' } = settings;
   const plan = { place, path, minute, zone, keepDaily, keepWeekly, keepMonthly, verifyDays };
-  const removed = await preparePlace(settings, before !== undefined);
+  const { removed, isNew } = await preparePlace(settings, before !== undefined);
   const isNewRotation = before === undefined || rotationOf(before.plan!) !== rotationOf(plan);
   if (isNewRotation && removed.length > 0 && flags.dryRun !== true && flags.yes !== true) {
     throw new CliError(
@@ -93,13 +94,16 @@ export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<
     );
   }
   const schedule = { plan, password, bucket: isBucketUrl(place) ? await accessTo(settings) : undefined };
+  const hidden = schedule.bucket === undefined ? hiddenAdvice(place) : undefined;
   const checks = flags.dryRun === true ? [] : await checkServers(schedule, flags);
   const able = checks.flatMap(({ id, failure }) => (failure === undefined ? id : []));
   const failures = checks.flatMap(({ failure }) => failure ?? []);
   if (flags.dryRun !== true) {
     if (able.length === 0) {
       const why = `nothing was scheduled, because no server can use ${place}: ${failuresText(failures)}`;
-      throw new CliError(printable(why), (checks.find(isLocal) ?? checks[0])?.failure?.advice || undefined);
+      if (isNew) await withPlace(place, settings, ({ store: objects }) => unclaim(objects));
+      const { advice } = (checks.find(isLocal) ?? checks[0])?.failure ?? {};
+      throw new CliError(printable(why), hidden ?? (advice || undefined));
     }
     await store(schedule, able[0]!, flags);
   }
@@ -110,6 +114,7 @@ export async function runSchedule(typed: string, flags: ScheduleFlags): Promise<
     ...removed.map((backup) => printable(`  ${textOf(backup)}`)),
     ...(able.length > 0 ? [`${able.join(', ')} can make them; to wait for one, use: ringfs backup run`] : []),
   ]);
+  if (flags.dryRun === true && hidden !== undefined) warn(hidden);
   if (failures.length > 0) {
     warn(printable(`some servers cannot take the job over: ${failuresText(failures)}`));
   }
@@ -128,7 +133,7 @@ function othersThan(place: string, { settings }: StoredBackups): BackupSchedule[
 }
 
 /** Takes an empty place for this cluster. Returns the backups that the rotation would delete. */
-function preparePlace(flags: Settings, isScheduled: boolean): Promise<Backup[]> {
+function preparePlace(flags: Settings, isScheduled: boolean): Promise<{ removed: Backup[]; isNew: boolean }> {
   return withFiles(flags, ({ client }) =>
     withPlace(flags.place, flags, async (place) => {
       if (knownLevel(client.meta.stamp) < LEVEL.settings) {
@@ -137,7 +142,9 @@ function preparePlace(flags: Settings, isScheduled: boolean): Promise<Backup[]> 
           'run: ringfs cluster upgrade',
         );
       }
-      if (!(await checkPlace(place, flags)) && isScheduled) {
+      if (place.folder !== undefined) checkScheduledFolder(place.folder);
+      const isNew = !(await checkPlace(place, flags));
+      if (isNew && isScheduled) {
         throw new BackupError(
           'it has a schedule, but its backups are gone',
           'mount its disk; to begin a new place there, first run: ringfs backup unschedule',
@@ -145,7 +152,7 @@ function preparePlace(flags: Settings, isScheduled: boolean): Promise<Backup[]> 
       }
       const { removed, marker } = await planOf(place, client, flags);
       if (flags.dryRun !== true) await claim(place.store, marker, false);
-      return removed;
+      return { removed, isNew };
     }),
   );
 }

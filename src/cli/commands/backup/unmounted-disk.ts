@@ -21,7 +21,7 @@ function plannedMountPoints(): string[] {
   return filesystems.map(({ target }) => target).filter((target) => path.isAbsolute(target));
 }
 
-const real = (file: string): string =>
+export const real = (file: string): string =>
   ifReadable(() => realpathSync(file)) ?? path.join(real(path.dirname(file)), path.basename(file));
 
 /** A mount point of fstab(5) at or above `folder` on which nothing is mounted. */
