@@ -282,6 +282,16 @@ describe('the servers in the file of a mount service', () => {
     assert.equal(withServers(file('a:1:/home'), ['b:1', 'a:1'])?.text, file('b:1,a:1:/home'));
   });
 
+  it('keep an address that was written for the next reload', () => {
+    const known = ['10.0.0.1:1', '10.0.0.2:1'];
+    const text = withServers(
+      file('10.0.0.20:1,10.0.0.2:1,10.0.0.9:1'),
+      known,
+      new Set([...known, '10.0.0.9:1']),
+    )?.text;
+    assert.equal(text, file('10.0.0.1:1,10.0.0.2:1,10.0.0.20:1'));
+  });
+
   it('keep their host names', () => {
     const known = ['10.0.0.1:1', '10.0.0.2:1'];
     const text = withServers(file('host1:1,10.0.0.1:1,10.0.0.9:1,[fd00::9]:1'), known)?.text;

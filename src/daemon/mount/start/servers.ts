@@ -23,10 +23,17 @@ const FOLLOWS = /^FOLLOW_SERVERS=yes[ \t\r]*$/m;
 /** Other forms of the line are a person's, and stay. */
 const SERVERS = /^SERVERS=("?)([^\s"'\\]+)\1(?=[ \t\r]*$)/gm;
 
-/** The new text and source of a service's file. Undefined if the file is to stay as it is. */
+const listedIn = (text: string): string[] =>
+  [...text.matchAll(SERVERS)].flatMap((line) => splitSource(line[2]!).servers.split(','));
+
+/**
+ * The new text and source of a service's file. Undefined if the file is to stay as it is. `seen`
+ * are the addresses that the mount has had since its start.
+ */
 export function withServers(
   text: string,
   known: readonly string[],
+  seen?: ReadonlySet<string>,
 ): { readonly text: string; readonly source: string } | undefined {
   const [line, ...more] = text.matchAll(SERVERS);
   const old = line?.[2];
@@ -39,15 +46,19 @@ export function withServers(
   if (addresses.every((each) => listed.includes(each))) return undefined;
   // A host name may lead to the cluster when all addresses have changed.
   const names = listed.filter((each) => isAddress(each) && isIP(splitAddress(each).host) === 0);
-  const source = [...new Set([...addresses, ...names])].join(',') + old.slice(servers.length);
+  // `ringfs readdress` or a person has written these for the next reload.
+  const added = listed.filter((each) => seen?.has(each) === false);
+  const source = [...new Set([...addresses, ...names, ...added])].join(',') + old.slice(servers.length);
   return { text: text.replace(SERVERS, () => `SERVERS=${source}`), source };
 }
 
-async function update(unit: string, file: string, mountPoint: string): Promise<void> {
-  const read = (): string => ifReadable(() => readFileSync(file, 'latin1')) ?? '';
-  const mounted = FOLLOWS.test(read()) ? await resolveMount(mountPoint) : undefined;
+const read = (file: string): string => ifReadable(() => readFileSync(file, 'latin1')) ?? '';
+
+async function update(unit: string, file: string, mountPoint: string, seen: Set<string>): Promise<void> {
+  const mounted = FOLLOWS.test(read(file)) ? await resolveMount(mountPoint) : undefined;
   const told = mounted && (await describeMount(mounted));
-  const next = told && withServers(read(), told.addresses);
+  for (const address of told?.addresses ?? []) seen.add(address);
+  const next = told && withServers(read(file), told.addresses, seen);
   if (next === undefined) return;
   const real = realpathSync(file);
   writeStateFileSync(real, Buffer.from(next.text, 'latin1'), statSync(real).mode);
@@ -60,9 +71,10 @@ export function followServers(unit: string, mountPoint: string): AbortController
   const file = path.join(configDirectory(), 'mount', `${/@(.*)\.service$/.exec(unit)?.[1]}.conf`);
   let logged = '';
   const follow = async (): Promise<never> => {
+    const seen = new Set(listedIn(read(file)));
     for (;;) {
       await timers.sleep(INTERVAL_MS, stop.signal);
-      await update(unit, file, mountPoint).catch(({ message }: Error) => {
+      await update(unit, file, mountPoint, seen).catch(({ message }: Error) => {
         if (message !== logged) warn(`cannot add the new servers to ${file}: ${message}`);
         logged = message;
       });
