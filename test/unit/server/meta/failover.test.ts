@@ -239,6 +239,7 @@ describe('a server that does not lead', () => {
       replicas: 3,
       appliedIndex: 1,
       rights: undefined,
+      clusterKeys: [],
       contentKey: undefined,
       hasTiers: undefined,
     });
