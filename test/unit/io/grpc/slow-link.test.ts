@@ -16,9 +16,9 @@ import { type SlowLink, slowLink } from '../../../support/net/slow-link.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const BLOCK = new Uint8Array(4 << 20);
-/** A block takes a second, more than twice the silence after which a call fails. */
-const BYTES_PER_SECOND = 4 << 20;
-const SILENCE_MS = 400;
+/** A block takes two seconds, more than twice the silence after which a call fails. */
+const BYTES_PER_SECOND = 2 << 20;
+const SILENCE_MS = 800;
 
 const closers: (() => void)[] = [];
 afterEach(() => {
