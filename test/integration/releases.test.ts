@@ -261,14 +261,19 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   }
 
   async function hasItsPeople(): Promise<void> {
-    assert.deepEqual(ask('client', 'list', 'alice'), JSON.parse(text('alice.json')));
+    const alice = JSON.parse(text('alice.json'));
+    for (const credential of alice.clients[0].credentials) credential.state = 'current';
+    assert.deepEqual(ask('client', 'list', 'alice'), alice);
     const isOpen = ({ expiresAt }: Expiring): boolean => Date.parse(expiresAt) > Date.now();
     for (const [command, field] of [
       ['invite', 'invitations'],
       ['link', 'links'],
     ] as const) {
       const recorded: Expiring[] = JSON.parse(text(`${command}.json`))[field];
-      assert.deepEqual((ask(command, 'list')[field] as Expiring[]).filter(isOpen), recorded.filter(isOpen));
+      const expected = recorded
+        .filter(isOpen)
+        .map((each) => (command === 'link' ? { ...each, dead: false } : each));
+      assert.deepEqual((ask(command, 'list')[field] as Expiring[]).filter(isOpen), expected);
     }
     assert.match(ringfs('status', '--servers', source).stdout, /backup.*\/home/);
     assert.equal(
