@@ -203,8 +203,9 @@ function warnOfOtherKeys(key: OldKey, saved: SavedSettings): void {
     ...(dead === 0 ? [] : [numbered(dead, 'key or token', 'keys or tokens')]),
     ...locked.map((name) => `the settings of the ${name}`),
   ];
-  if (lost.length > 0)
+  if (lost.length > 0) {
     warn(`these depend on a key that ${key.file} lacks, and will not work: ${lost.join(', ')}`);
+  }
 }
 
 /** Without a terminal, a script runs the command, and is not asked. */
