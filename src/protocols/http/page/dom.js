@@ -142,6 +142,24 @@ export function say(text) {
   message.hidden = text === '';
 }
 
+/**
+ * Says at the top of a view why its figures are old or missing, and takes their colours away. An
+ * empty `reason` ends that.
+ * @param {HTMLElement} view
+ * @param {string} reason
+ * @param {number} [sinceUnixMs] when the figures arrived; undefined if the view has none
+ */
+export function markOld(view, reason, sinceUnixMs) {
+  const line = view.querySelector(':scope > .age') ?? make('p', { class: 'age', role: 'status' });
+  if (!line.isConnected) view.insertBefore(line, view.querySelector(':scope > .head + *') ?? view.firstChild);
+  const isOld = reason !== '' && sinceUnixMs !== undefined;
+  const isToday = new Date(sinceUnixMs ?? 0).toDateString() === new Date().toDateString();
+  const since = isOld ? `These figures are old, from ${(isToday ? timeOf : dateOf)(sinceUnixMs)}. ` : '';
+  update(line, visible(`${since}${reason}`));
+  line.toggleAttribute('hidden', reason === '');
+  view.classList.toggle('old', isOld);
+}
+
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
 /** @param {number} count */
