@@ -20,14 +20,22 @@ export interface TokenRights {
   readonly added?: Instant | undefined;
   /** With `root`: its path in the tree of the cluster, for people. */
   readonly path?: string | undefined;
-  /** Tell the token from the other keys and tokens of the client. */
+  /**
+   * Tell the token from the other keys and tokens of the client. All sessions of a person have one
+   * `keyId`, which is none of her credentials. So her links outlive a session.
+   */
   readonly keyId?: string | undefined;
   readonly label?: string | undefined;
+  /** Only after a login by LDAP or OpenID Connect. An administrator keeps her file permissions. */
+  readonly session?: { readonly id: string; readonly isAdministrator: boolean } | undefined;
 }
 
-/** Whether a login has no limit. Undefined stands for the visitor of a gateway without logins. */
-export const isAdministrator = (login: TokenRights | undefined): boolean =>
-  login === undefined || (!login.readOnly && (login.root ?? login.owner ?? login.identity) === undefined);
+/** Whether a login may manage the cluster. Undefined is the visitor of a gateway without logins. */
+export function isAdministrator(login: TokenRights | undefined): boolean {
+  if (login === undefined) return true;
+  if (login.readOnly || login.root !== undefined) return false;
+  return login.session?.isAdministrator ?? (login.owner ?? login.identity) === undefined;
+}
 
 /** The answer of GET /v1/login. `hasLinks`: the gateway serves links. */
 export const describeLogin = (login: TokenRights, hasLinks: boolean, home: string | undefined): object => ({
