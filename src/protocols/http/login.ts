@@ -3,6 +3,7 @@ import type { Instant } from '../../base/instant.ts';
 import type { Identity } from '../../core/access/person.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
+import { browserAddress } from './browser-address.ts';
 import { GatewayError } from './errors.ts';
 import { empty } from './replies.ts';
 
@@ -91,14 +92,10 @@ export async function rightsOf(tokens: Tokens, request: HttpRequest): Promise<To
 
 /**
  * Gives a browser its valid token as a cookie. Scripts cannot read it, and requests of other sites
- * do not carry it. Behind a proxy, only `Origin` tells that the browser uses HTTPS.
+ * do not carry it.
  */
-export const logIn = ({ headers }: HttpRequest, encrypted: boolean): HttpReply =>
-  cookieReply(
-    tokenOf(headers) ?? '',
-    COOKIE_SECONDS,
-    encrypted || headers['origin']?.startsWith('https:') === true,
-  );
+export const logIn = (request: HttpRequest, encrypted: boolean): HttpReply =>
+  cookieReply(tokenOf(request.headers) ?? '', COOKIE_SECONDS, browserAddress(request, encrypted).isHttps);
 
 /** The browser also drops the files that it has cached from gateways of earlier releases. */
 export function logOut(): HttpReply {

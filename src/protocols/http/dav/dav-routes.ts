@@ -51,6 +51,15 @@ const options = (readOnly: boolean): HttpReply =>
     'ms-author-via': 'DAV',
   });
 
+/**
+ * Office and LibreOffice send OPTIONS without the login that they have, and fail at a 401. The
+ * answer tells nothing of the files. Only the Finder is asked to log in, because it learns from
+ * this answer whether to mount for writing.
+ */
+const asksBeforeLogin = (request: HttpRequest): boolean =>
+  credentialsOf(request).token === undefined &&
+  !/^WebDAV(FS|Lib)\b/.test(request.headers['user-agent'] ?? '');
+
 /** After a login at `/dav`, a browser would send Basic to all routes, and so hide its cookie. */
 const addSlash = (): Promise<HttpReply> => Promise.resolve(empty(301, { location: `${DAV_ROOT}/` }));
 
@@ -86,8 +95,7 @@ export function davRoutes(
     return sentWhileAllowed(reply, timers, admit);
   };
   const describe = async (request: HttpRequest): Promise<HttpReply> => {
-    // Office asks without the login that Windows has, and would ask the person for it again.
-    if (request.headers['user-agent']?.includes('Microsoft Office') === true) return options(false);
+    if (asksBeforeLogin(request)) return options(false);
     return options((await logIn(contextOf, request)).login?.readOnly === true);
   };
   const below = [DAV_ROOT, `${DAV_ROOT}/`].flatMap((path): HttpRoute[] => [

@@ -10,8 +10,8 @@ import type { Names } from '../../../client/files/history/past.ts';
 import { directoryAt, type Entry, type Place, resolve } from '../../../client/files/resolve.ts';
 import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { hostOf } from '../browser-address.ts';
 import { GatewayError } from '../errors.ts';
-import { hostOf } from '../guard.ts';
 import { decodeName, encodeName } from '../path.ts';
 import type { Call } from './call.ts';
 
@@ -44,7 +44,8 @@ export const namesOf = (rest: string): Names =>
 export const hrefOf = (names: Names, isFolder: boolean): string =>
   `${[DAV_ROOT, ...names.map(encodeName)].join('/')}${isFolder ? '/' : ''}`;
 
-const URL_PARTS = /^(?:https?:\/\/(?:[^/@]*@)?([^/]*))?(\/[^?]*)/i;
+/** File managers have schemes of their own: `webdavs` in KDE, and `davs` in GNOME. */
+const URL_PARTS = /^(?:(?:http|webdav|dav)s?:\/\/(?:[^/]*@)?([^/]*))?(\/[^?]*)/i;
 
 /**
  * The names of a URL in a header. Undefined if it leads elsewhere. Scheme and port do not count,

@@ -45,7 +45,8 @@ describe('the requests of the Finder', () => {
 
   it('mount the tree for writing, with its free space', async () => {
     const finder = connect();
-    assert.equal(await new DavClient(site.gateway.port).status('OPTIONS', ''), 401);
+    const stranger = new DavClient(site.gateway.port, { 'user-agent': 'WebDAVFS/3.0.0 (03008000)' });
+    assert.equal(await stranger.status('OPTIONS', ''), 401);
     assert.equal((await finder.ask('OPTIONS', '')).headers['dav'], '1, 2');
     const top = multistatus(await find(finder, '')).get('/dav/')!;
     assert.match(textIn(top.get('creationdate')!.element), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
@@ -192,5 +193,32 @@ describe('the requests of Windows', () => {
       ['new', '7:8 660'],
     );
     assert.equal(await site.alice.property('Mappe1.xlsx', 'x:color'), 'red');
+  });
+});
+
+describe('the desktops of Linux', () => {
+  const site = new DavFixture();
+
+  it('ask what the server can do before they log in, and learn nothing of the files', async () => {
+    await site.files.write('/minutes.odt', 'text');
+    for (const agent of [{ 'user-agent': 'LibreOffice 7.4.7.2 denylistedbackend/7.88.1' }, {}]) {
+      const office = new DavClient(site.gateway.port, agent);
+      for (const path of ['minutes.odt', 'absent/file']) {
+        const { status, headers } = await office.ask('OPTIONS', path);
+        assert.deepEqual([status, headers['dav']], [200, '1, 2']);
+        assert.equal(await office.status('PROPFIND', path, { depth: '0' }), 401);
+      }
+    }
+  });
+
+  it('rename and copy with schemes of their own', async () => {
+    await site.files.write('/a', 'text');
+    for (const scheme of ['webdav', 'webdavs', 'dav', 'davs']) {
+      const to = (host: string, name: string) => ({ destination: `${scheme}://${host}/dav/${name}` });
+      assert.equal(await site.alice.status('COPY', 'a', to('alice@127.0.0.1:1', 'b')), 201);
+      assert.equal(await site.alice.status('MOVE', 'b', to('other.example', scheme)), 502);
+      assert.equal(await site.alice.status('MOVE', 'b', to('a@example.org@files.example', scheme)), 201);
+      assert.equal(await site.files.readText(`/${scheme}`), 'text');
+    }
   });
 });

@@ -20,6 +20,7 @@ describe('the login of WebDAV', () => {
     for (const { path, methods } of routes) {
       if (path === '/dav' && methods[0] === 'GET') continue;
       for (const headers of wrong) {
+        if (methods[0] === 'OPTIONS' && !JSON.stringify(headers).includes('Basic')) continue;
         const answer = await new DavClient(site.gateway.port).ask(methods[0]!, path, headers);
         assert.equal(answer.status, 401, `${methods[0]} ${path}`);
         assert.match(String(answer.headers['www-authenticate']), /^Basic realm="RingFS"/);
