@@ -357,7 +357,7 @@ export class GatewayProcess implements MetricsSource {
 
   async metrics(): Promise<readonly MetricFamily[]> {
     const { id, version, listen } = this.#options;
-    const { uploads, downloads } = this.#gateway.context;
+    const { places } = this.#gateway.context;
     const client = this.#client;
     const http = gatewayMetrics({
       id,
@@ -365,8 +365,9 @@ export class GatewayProcess implements MetricsSource {
       listen: listen ?? 'none',
       http: this.#http.stats(),
       s3: this.#s3?.stats(),
-      uploads: uploads.used,
-      downloads: downloads.used,
+      uploads: places.usedIn('uploads', 'small uploads'),
+      downloads: places.usedIn('downloads', 'small downloads', 'listings'),
+      waiting: places.waiting,
       tree: client && {
         dirtyBytes: client.files.stats().dirtyBytes,
         hasLeader: client.meta.stats().leader !== undefined,

@@ -67,6 +67,8 @@ export class HttpServer {
   readonly #stats = new RequestStats();
   /** Requests whose clients wait for `100 Continue` before they send the body. */
   readonly #expecting = new WeakMap<IncomingMessage, ServerResponse>();
+  /** Requests whose body the service has begun to read. */
+  readonly #reading = new WeakSet<IncomingMessage>();
   #turn: Promise<void> | undefined;
   #receivedBytes = 0;
   #sentBytes = 0;
@@ -186,11 +188,17 @@ export class HttpServer {
   ): Promise<Answer> {
     const gone = new AbortController();
     reply.raw.once('close', () => gone.abort(REQUEST_ENDED));
-    // With this listener, Node leaves an idle socket open. A complete request waits for the server.
+    // With this listener, Node leaves an idle socket open. A request waits for the server if it is
+    // complete, or if the server has not asked for its body yet.
     const idle = (): void => {
       const { complete, socket } = request.raw;
-      if (complete) socket.setTimeout(GATEWAY_IDLE_TIMEOUT_MS);
-      else socket.destroy();
+      if (!complete && this.#reading.has(request.raw)) {
+        socket.destroy();
+        return;
+      }
+      socket.setTimeout(GATEWAY_IDLE_TIMEOUT_MS);
+      // A socket with an unread body is not watched. Only a write tells that its client is gone.
+      if (!complete) socket.setKeepAlive(true, GATEWAY_IDLE_TIMEOUT_MS).write('');
     };
     reply.raw.on('timeout', idle);
     try {
@@ -241,6 +249,7 @@ export class HttpServer {
   }
 
   async *#received(raw: IncomingMessage): AsyncGenerator<Uint8Array, void> {
+    this.#reading.add(raw);
     this.#expecting.get(raw)?.writeContinue();
     // A destroyed request closes the connection, before the client has the reply.
     for await (const data of raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
@@ -282,6 +291,7 @@ export class HttpServer {
           { path: this.#service.loggedPath?.(path) ?? path, err: error },
           'a reply was cut off',
         );
+        resetUnframed(response);
       }
       throw error;
     }
@@ -313,6 +323,14 @@ export class HttpServer {
 function inTurn(response: ServerResponse, handle: () => void): void {
   if (response.socket === null) response.once('socket', () => queueMicrotask(handle));
   else handle();
+}
+
+/**
+ * In HTTP/1.0, which nginx speaks by default, a body of unknown length ends with its connection. So
+ * only a reset tells that a part is missing. Node cannot reset a connection with TLS.
+ */
+function resetUnframed({ req, socket }: ServerResponse): void {
+  if (req.httpVersion === '1.0' && socket !== null && !('encrypted' in socket)) socket.resetAndDestroy();
 }
 
 /** Maps fastify's refusal of a request to EINVAL. */

@@ -15,9 +15,25 @@ export interface FileState {
   /** A strong tag, in quotes. */
   readonly etag: string;
   readonly mtimeSec: number;
+  /** Unlike `mtimeSec`, no restore, rename or upload sets it back. */
+  readonly ctimeSec: number;
 }
 
-export const stateOf = (attr: Attr): FileState => ({ etag: etagOf(attr), mtimeSec: attr.mtimeSec });
+export const stateOf = (attr: Attr, etag: string = etagOf(attr)): FileState => ({
+  etag,
+  mtimeSec: attr.mtimeSec,
+  ctimeSec: attr.ctimeSec,
+});
+
+/** Whether a file may have changed after a time. Its own `Last-Modified` counts as its last change. */
+const isChangedAfter = (sec: number, { mtimeSec, ctimeSec }: FileState): boolean =>
+  sec !== mtimeSec && Math.max(mtimeSec, ctimeSec) > sec;
+
+/** Whether the copy that a client has from the time `sec` is this version. */
+export type IsCurrent = (sec: number, file: FileState) => boolean;
+
+/** For S3, whose clients also ask with times that they were never given. */
+export const isUnchangedSince: IsCurrent = (sec, file) => Math.max(file.mtimeSec, file.ctimeSec) <= sec;
 
 type Headers = HttpRequest['headers'];
 
@@ -46,17 +62,17 @@ const failed = (message: string): never => {
  * For a read: true if the client already has this version (RFC 9110, 13.2.2). Throws
  * PRECONDITION_FAILED.
  */
-export function isNotModified(headers: Headers, file: FileState): boolean {
+export function isNotModified(headers: Headers, file: FileState, isCurrent: IsCurrent): boolean {
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers;
   if (ifMatch !== undefined) {
     if (!names(ifMatch, file.etag, false)) failed('the file does not match If-Match');
   } else {
     const limit = secondsOf(headers['if-unmodified-since']);
-    if (limit !== undefined && file.mtimeSec > limit) failed('the file was modified since');
+    if (limit !== undefined && isChangedAfter(limit, file)) failed('the file was modified since');
   }
   if (ifNoneMatch !== undefined) return names(ifNoneMatch, file.etag, true);
   const since = secondsOf(headers['if-modified-since']);
-  return since !== undefined && file.mtimeSec <= since;
+  return since !== undefined && isCurrent(since, file);
 }
 
 /**
@@ -79,7 +95,7 @@ export function checkChange(headers: Headers, file: FileState | undefined): void
     failed('the file exists already');
   }
   const limit = ifMatch === undefined ? secondsOf(headers['if-unmodified-since']) : undefined;
-  if (limit !== undefined && file !== undefined && file.mtimeSec > limit) {
+  if (limit !== undefined && file !== undefined && isChangedAfter(limit, file)) {
     failed('the file was modified since');
   }
 }

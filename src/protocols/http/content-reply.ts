@@ -1,6 +1,7 @@
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
-import { type FileState, isNotModified, lastModified, rangeApplies } from './conditions.ts';
+import { type FileState, type IsCurrent, isNotModified, lastModified, rangeApplies } from './conditions.ts';
 import { GatewayError } from './errors.ts';
+import type { DatesOfPath } from './given-dates.ts';
 import { type ByteRange, rangeOf } from './range.ts';
 
 export interface ContentReply {
@@ -12,17 +13,21 @@ export interface ContentReply {
 
 /**
  * Status and headers of an answer with the content of a file, or with a range of it. `common` are
- * headers of every answer, `described` only of one with content. Throws PRECONDITION_FAILED,
- * BAD_RANGE.
+ * headers of every answer, `described` only of one with content. `isCurrent` judges a date
+ * that is not among `dates`. Throws PRECONDITION_FAILED, BAD_RANGE.
  */
 export function contentReply(
   headers: HttpRequest['headers'],
   file: FileState & { readonly size: number },
   common: Readonly<Record<string, string>>,
   described: Readonly<Record<string, string>>,
+  dates: DatesOfPath,
+  isCurrent: IsCurrent = () => false,
 ): ContentReply {
   const always = { ...common, etag: file.etag, 'last-modified': lastModified(file) };
-  if (isNotModified(headers, file)) return { reply: { status: 304, headers: always }, range: undefined };
+  const isKept = isNotModified(headers, file, (sec) => dates.standsFor(sec, file) ?? isCurrent(sec, file));
+  dates.note(file);
+  if (isKept) return { reply: { status: 304, headers: always }, range: undefined };
   const { size } = file;
   const wanted = rangeApplies(headers, file) ? rangeOf(headers['range'], size) : 'all';
   if (wanted === 'none') {

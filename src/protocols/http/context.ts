@@ -7,9 +7,12 @@ import { asPerson } from '../../client/files/person/as-person.ts';
 import { clientRoot, type Tree } from '../../client/files/tree.ts';
 import type { Identity } from '../../core/access/person.ts';
 import type { Caller } from '../../ports/file-system.ts';
+import type { HttpRequest } from '../../ports/http.ts';
+import type { DatesOfPath, GivenDates } from './given-dates.ts';
 import type { TokenRights } from './login.ts';
 import type { Overview } from './overview.ts';
-import type { Slots } from './slots.ts';
+import type { Guest, Lane, Places } from './places.ts';
+import type { Slot } from './slots.ts';
 import type { SortedOrders } from './sorted-orders.ts';
 
 /** The past of the tree of a gateway. */
@@ -28,8 +31,8 @@ export interface ServedTree extends Tree {
 
 /** State that all requests share. */
 interface SharedState {
-  readonly uploads: Slots;
-  readonly downloads: Slots;
+  readonly places: Places;
+  readonly dates: GivenDates;
   readonly orders: SortedOrders;
   readonly overview?: Overview | undefined;
   /** Undefined until the cluster is found. */
@@ -52,6 +55,8 @@ interface GatewayClient {
   readonly login?: TokenRights | undefined;
   /** The user whose permissions it has. Undefined: those of the gateway. */
   readonly identity?: Identity | undefined;
+  /** Undefined: all requests without a name are one party. */
+  readonly guest?: Guest | undefined;
 }
 
 /** What a request needs: the shared state, and the rights of its client. */
@@ -88,17 +93,23 @@ export class GatewayContext {
    * The context of a link to the directory `root`, whose name is `top`. It has no past, and follows
    * no symbolic link.
    */
-  ofLink(root: Ino | undefined, top: Names, downloads: Slots): GatewayContext {
+  ofLink(root: Ino | undefined, top: Names): GatewayContext {
     const { meta, files } = this.#served;
     const tree = { meta, files, followLinks: false };
-    const client = { owner: this.caller, root, identity: this.identity };
-    return new GatewayContext(client, { ...this.#shared, downloads, tree }, top);
+    const client = { owner: this.caller, root, identity: this.identity, guest: this.guest };
+    return new GatewayContext(client, { ...this.#shared, tree }, top);
   }
 
   /** The context of a read of the past. `top` is the path of its directory. */
   within({ meta, root }: Past, top: Names): GatewayContext {
     const tree = { meta, files: this.#past.serve(meta) };
-    const client = { owner: this.caller, root, login: this.login, identity: this.identity };
+    const client = {
+      owner: this.caller,
+      root,
+      login: this.login,
+      identity: this.identity,
+      guest: this.guest,
+    };
     return new GatewayContext(client, { ...this.#shared, tree }, top);
   }
 
@@ -126,8 +137,22 @@ export class GatewayContext {
     return this.#client.identity ?? this.#shared.tree?.identity;
   }
 
-  get uploads(): Slots {
-    return this.#shared.uploads;
+  get places(): Places {
+    return this.#shared.places;
+  }
+
+  get guest(): Guest {
+    return this.#client.guest ?? { party: '' };
+  }
+
+  /** Waits for a place, to be kept with `using`. Throws as `Places.take`. */
+  place(lane: Lane, signal: AbortSignal | undefined): Promise<Slot> {
+    return this.#shared.places.take(lane, this.guest, signal);
+  }
+
+  /** The dates that the device of a request was given for its path. */
+  datesOf({ remote, rest }: Pick<HttpRequest, 'remote' | 'rest'>): DatesOfPath {
+    return this.#shared.dates.of(`${this.guest.party} ${this.login?.keyId ?? ''} ${remote} ${rest}`);
   }
 
   get orders(): SortedOrders {
@@ -136,10 +161,6 @@ export class GatewayContext {
 
   get overview(): Overview | undefined {
     return this.#shared.overview;
-  }
-
-  get downloads(): Slots {
-    return this.#shared.downloads;
   }
 
   /** Undefined until the cluster is found. */

@@ -17,13 +17,14 @@ export interface GatewayMetricsInput {
   readonly s3: ServedRequests | undefined;
   readonly uploads: number;
   readonly downloads: number;
+  readonly waiting: number;
   /** Undefined until the cluster is found. */
   readonly tree: { readonly dirtyBytes: number; readonly hasLeader: boolean } | undefined;
 }
 
 /** All metrics of a gateway. docs/reference/metrics.md explains each name. */
 export function gatewayMetrics(input: GatewayMetricsInput): MetricFamily[] {
-  const { id, version, listen, http, s3, uploads, downloads, tree } = input;
+  const { id, version, listen, http, s3, uploads, downloads, waiting, tree } = input;
   const both = (count: Exclude<keyof ServedRequests, 'requests'>): number => http[count] + (s3?.[count] ?? 0);
   return [
     gauge('ringfs_gateway_info', 'Identity of this gateway; always 1', [
@@ -46,6 +47,7 @@ export function gatewayMetrics(input: GatewayMetricsInput): MetricFamily[] {
     gauge('ringfs_gateway_requests_in_flight', 'Requests in progress', both('inFlight')),
     gauge('ringfs_gateway_uploads_in_flight', 'Uploads in progress', uploads),
     gauge('ringfs_gateway_downloads_in_flight', 'Downloads in progress', downloads),
+    gauge('ringfs_gateway_requests_waiting', 'Requests that wait for a place', waiting),
     gauge(
       'ringfs_gateway_dirty_bytes',
       'Received data that was not sent to the servers yet',

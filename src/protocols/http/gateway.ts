@@ -9,6 +9,7 @@ import type { Health } from '../../ports/metrics.ts';
 import { GatewayContext, type ServedTree } from './context.ts';
 import { davRoutes } from './dav/dav-routes.ts';
 import { failureOf, GatewayError } from './errors.ts';
+import { GivenDates } from './given-dates.ts';
 import { checkOrigin } from './guard.ts';
 import { homeOf } from './home.ts';
 import type { LinkRecords } from './links/link-records.ts';
@@ -27,6 +28,7 @@ import {
 import type { Overview } from './overview.ts';
 import { keepRemovingUploads } from './parts.ts';
 import { alsoInPast, type Handler, onlyInPresent } from './past.ts';
+import { Places } from './places.ts';
 import { failureReply, json, numberOf } from './replies.ts';
 import { deleteFile, makeDirectory, renameFile } from './routes/change.ts';
 import { listChanges } from './routes/changes.ts';
@@ -37,7 +39,6 @@ import { getFile, listDirectory, statFile } from './routes/read.ts';
 import { archiveTree, searchTree } from './routes/tree.ts';
 import { deleteUpload, listUpload, putPart, removeIdle } from './routes/uploads.ts';
 import { repeatingStale } from './send-file.ts';
-import { Slots } from './slots.ts';
 import { SortedOrders } from './sorted-orders.ts';
 import { sentWhileAllowed, whileAllowed } from './while-allowed.ts';
 
@@ -123,8 +124,8 @@ export class Gateway implements HttpService {
     this.context = new GatewayContext(
       { owner: options },
       {
-        uploads: new Slots(options.uploadsMax, 'uploads'),
-        downloads: new Slots(options.downloadsMax, 'downloads'),
+        places: new Places(options.uploadsMax, options.downloadsMax),
+        dates: new GivenDates(),
         orders: new SortedOrders(options.sortedBytes ?? ROOMY_SHARES.sortedBytes),
         overview: components.overview,
         tree: undefined,
@@ -134,7 +135,7 @@ export class Gateway implements HttpService {
     this.routes = [
       ...this.#routes(),
       ...this.#login(options.encrypted === true),
-      ...this.#links(options.downloadsMax),
+      ...this.#links(),
       ...davRoutes({ timers, tokens, contextOf: (request) => this.#contextOf(request) }, this.#hosts),
       ...options.assets.map(assetRoute),
     ];
@@ -210,14 +211,12 @@ export class Gateway implements HttpService {
     ];
   }
 
-  #links(downloadsMax: number): HttpRoute[] {
+  #links(): HttpRoute[] {
     const { links, logger, timers } = this.#components;
     if (links === undefined) return [];
-    // Strangers must leave room for the people who are logged in.
-    const downloads = new Slots(Math.ceil(downloadsMax / 2), 'downloads of links', this.context.downloads);
     return [
       ...linkManagement(links, (request) => this.#contextOf(request)),
-      linkRoute({ links, logger, timers, context: this.context, downloads }),
+      linkRoute({ links, logger, timers, context: this.context }),
     ];
   }
 
@@ -228,11 +227,21 @@ export class Gateway implements HttpService {
   /** Throws UNAUTHENTICATED, FORBIDDEN. */
   async #contextOf(request: HttpRequest): Promise<GatewayContext> {
     const { tokens } = this.#components;
-    if (tokens === undefined) return this.context;
+    if (tokens === undefined) return this.context.of({ guest: { party: request.remote } });
     const login = await this.#rightsOf(tokens, request);
     const { name, identity, root, added } = login;
     const owner = identity === undefined ? login.owner : { uid: identity.uid, gid: identity.gid };
-    return this.context.of({ ...(owner && { owner }), root, added, squash: owner, name, login, identity });
+    const guest = { party: name, stillAllowed: () => this.#rightsOf(tokens, request) };
+    return this.context.of({
+      ...(owner && { owner }),
+      root,
+      added,
+      squash: owner,
+      name,
+      login,
+      identity,
+      guest,
+    });
   }
 
   /** Notes a token that is refused. A browser without one is only asked to log in. */

@@ -26,3 +26,8 @@ export const GATEWAY_USAGE_WALKED_ENTRIES_MAX = 20_000;
 export const GATEWAY_USAGE_WALKS_MAX = 8;
 /** Paths in the note of a ZIP file about what it lacks. Further ones are only counted. */
 export const GATEWAY_DENIED_PATHS_MAX = 1_000;
+/**
+ * Requests of one client that wait for the same kind of place. Each keeps a connection, so this
+ * leaves half of the connections to other clients.
+ */
+export const GATEWAY_WAITING_PER_PARTY_MAX = 512;

@@ -1,7 +1,8 @@
 import { textOf } from '../../client/files/file-info.ts';
-import type { HttpReply } from '../../ports/http.ts';
+import type { HttpReply, HttpStream } from '../../ports/http.ts';
 import { failureOf, GatewayError } from './errors.ts';
 import { encodeName } from './path.ts';
+import type { Slot } from './slots.ts';
 
 /**
  * Headers for content from the tree. Any user can have written it. So it must not act as a page of
@@ -41,6 +42,25 @@ export const empty = (status: number, headers: Readonly<Record<string, string>> 
   status,
   headers: { 'cache-control': 'no-store', ...headers },
 });
+
+/** An answer of unknown length. It keeps `place` until it is sent, or the client disconnects. */
+export function streamed(
+  place: Slot,
+  headers: Readonly<Record<string, string>>,
+  body: AsyncIterable<Uint8Array>,
+): HttpReply {
+  const stream: HttpStream = {
+    [Symbol.asyncIterator]: () => body[Symbol.asyncIterator](),
+    close: () => Promise.resolve(place[Symbol.dispose]()),
+  };
+  // nginx would hold back the progress of a search.
+  const common = {
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    'x-accel-buffering': 'no',
+  };
+  return { status: 200, headers: { ...common, ...headers }, body: stream };
+}
 
 export function failureReply(thrown: unknown, path: string | undefined): HttpReply {
   const { status, code, message, headers } = failureOf(thrown);

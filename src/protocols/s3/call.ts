@@ -10,7 +10,7 @@ import type { OpContext } from '../../ports/file-system.ts';
 import type { HttpRequest } from '../../ports/http.ts';
 import type { GatewayContext } from '../http/context.ts';
 import { parsePath } from '../http/path.ts';
-import type { Slots } from '../http/slots.ts';
+import type { Slot, Slots } from '../http/slots.ts';
 import type { S3Access } from './access.ts';
 import { S3Error } from './errors.ts';
 import { findBucket } from './objects/bucket.ts';
@@ -57,6 +57,11 @@ export class S3Call {
 
   get ctx(): OpContext {
     return { caller: this.context.gateway.caller, signal: this.http.signal };
+  }
+
+  /** Waits until the body of the request may be parsed. Throws BUSY. */
+  placeForXml(): Promise<Slot> {
+    return this.context.xmlRequests.take(this.context.gateway.guest.party, this.http.signal);
   }
 
   /** Throws NoSuchBucket. */

@@ -118,11 +118,12 @@ export class S3Service implements HttpService {
           : thrown;
       });
     const allowed = whileAllowed(whole, timers, verifyAgain);
-    return { call: new S3Call(this.#contextOf(access), allowed, access, signer), verifyAgain };
+    return { call: new S3Call(this.#contextOf(access, verifyAgain), allowed, access, signer), verifyAgain };
   }
 
-  #contextOf({ owner, identity, root, name }: S3Access): S3Context {
-    const gateway = this.#context.gateway.of({ ...(owner && { owner }), identity, root, name });
+  #contextOf({ owner, identity, root, name }: S3Access, stillAllowed: () => Promise<unknown>): S3Context {
+    const guest = { party: name ?? '', stillAllowed };
+    const gateway = this.#context.gateway.of({ ...(owner && { owner }), identity, root, name, guest });
     if (root === undefined) return { ...this.#context, gateway };
     this.#roots.add(root);
     return { ...this.#context, gateway, root: '/' };

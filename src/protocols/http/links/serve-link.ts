@@ -20,7 +20,6 @@ import { disposition, flagOf } from '../replies.ts';
 import { fileReply, typeOf } from '../routes/read.ts';
 import { archiveTree } from '../routes/tree.ts';
 import { repeatingStale } from '../send-file.ts';
-import type { Slots } from '../slots.ts';
 import { sentWhileAllowed } from '../while-allowed.ts';
 import type { LinkRecords } from './link-records.ts';
 import { listingPage, messagePage } from './listing-page.ts';
@@ -52,7 +51,6 @@ interface LinkComponents {
   readonly timers: Timers;
   /** That of the gateway. A token in the request counts for nothing. */
   readonly context: GatewayContext;
-  readonly downloads: Slots;
 }
 
 /** GET and HEAD /s/SECRET/PATH: a file or a listing, without a login. Errors are pages too. */
@@ -85,13 +83,17 @@ const ended = (): GatewayError =>
   new GatewayError('NOT_FOUND', 'this link has expired, was revoked, or is incomplete');
 
 async function serve(
-  { links, timers, context: gateway, downloads }: LinkComponents,
+  { links, timers, context: gateway }: LinkComponents,
   request: HttpRequest,
 ): Promise<HttpReply> {
   const { signal, query } = request;
   const [secret = '', ...below] = request.rest.split('/');
   const state = await links.open(secret);
-  const context = gateway.of({ identity: state?.identity });
+  const stillAllowed = async (): Promise<void> => {
+    if ((await links.open(secret))?.link === undefined) throw ended();
+  };
+  const guest = { party: `${state?.link?.id} ${request.remote}`, isStranger: true, stillAllowed };
+  const context = gateway.of({ identity: state?.identity, guest });
   const top = state && (await targetOf(context.tree, state, signal));
   if (state?.link === undefined || top === undefined) throw ended();
   const { link } = state;
@@ -103,12 +105,12 @@ async function serve(
   if (!isDirectory(top)) {
     // The name in the address only serves programs that save the file.
     if (path.names.length > 1) throw new FsError('ENOTDIR');
-    const alone = context.ofLink(undefined, title, downloads);
+    const alone = context.ofLink(undefined, title);
     const reply = await fileReply(alone, request, top, contentHeaders(request, title[0] ?? EMPTY_BYTES));
     return whileReadable(reply, () => requireAccess(alone.tree, top.ino, R_OK, signal));
   }
   if (below.length === 0) return withSlash(secret, request);
-  const inside = context.ofLink(top.ino as Ino, title, downloads);
+  const inside = context.ofLink(top.ino as Ino, title);
   const { attr } = await find(inside.tree, path, { followLast: false }, signal);
   const name = path.names.at(-1) ?? EMPTY_BYTES;
   const checkPath = async (): Promise<void> => {
@@ -126,7 +128,7 @@ async function serve(
   await requireAccess(inside.tree, attr.ino, R_OK | X_OK, signal);
   if (request.method === 'HEAD') return { status: 200, headers: { 'content-type': 'application/zip' } };
   return whileReadable(await archiveTree(inside, { ...request, rest, search: '' }), async () => {
-    if ((await links.open(secret))?.link === undefined) throw ended();
+    await stillAllowed();
     await checkPath();
   });
 }

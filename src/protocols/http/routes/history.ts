@@ -48,7 +48,7 @@ function describeVersion(name: Uint8Array, version: FileVersion): object {
 export async function listVersions(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { names } = parsePath(request.rest);
   const all = context.history.versions(bytesOfNames(names), request);
-  using _slot = context.downloads.hold();
+  using _slot = await context.place('listings', request.signal);
   const { first, complete } = await firstOf(all, request);
   const versions = first.map((version) => describeVersion(names.at(-1) ?? EMPTY_BYTES, version));
   return json(200, { path: encodePath(names), versions, complete });
@@ -60,7 +60,7 @@ export async function listDeleted(context: GatewayContext, request: HttpRequest)
   const after = request.query['after'] === undefined ? EMPTY_BYTES : decodeName(request.query['after']);
   const nameOf = ({ path }: { readonly path: Uint8Array }): Uint8Array => splitNames(path).at(-1)!;
   const all = context.history.deleted(bytesOfNames(names), request);
-  using _slot = context.downloads.hold();
+  using _slot = await context.place('listings', request.signal);
   const { first, complete } = await firstOf(all, request, (file) => compareBytes(nameOf(file), after) > 0);
   const deleted = first.map((file) => {
     const name = nameOf(file);
@@ -95,7 +95,7 @@ export async function restorePath(context: GatewayContext, request: HttpRequest)
     skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
     signal,
   };
-  using _slot = context.uploads.hold();
+  using _slot = await context.place('small uploads', signal);
   return restoredReply(to ?? names, await context.history.restore(bytesOfNames(names), options));
 }
 
@@ -109,7 +109,7 @@ export async function undeletePath(context: GatewayContext, request: HttpRequest
     skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
     signal,
   };
-  using _slot = context.uploads.hold();
+  using _slot = await context.place('small uploads', signal);
   return restoredReply(names, await context.history.undelete(bytesOfNames(names), options));
 }
 

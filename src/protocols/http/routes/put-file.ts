@@ -10,6 +10,7 @@ import { digestedBody } from '../digest.ts';
 import { GatewayError } from '../errors.ts';
 import { newOwner } from '../new-owner.ts';
 import { parsePath } from '../path.ts';
+import { uploadOf } from '../places.ts';
 import { empty, flagOf, numberOf } from '../replies.ts';
 import { checkId, dropUpload, joinParts } from './uploads.ts';
 
@@ -24,7 +25,7 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
   if (Number(headers['content-length'] ?? 0) > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   const content = digestedBody(request);
   const finishing = finishingOf(context, request);
-  using _slot = context.uploads.hold();
+  using _slot = await context.place(uploadOf(request), request.signal);
   const uploaded = await writeFileAt(context.tree, path, {
     parents: flagOf(query['parents'], 'parents'),
     content,

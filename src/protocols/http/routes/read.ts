@@ -31,8 +31,17 @@ export async function getFile(context: GatewayContext, request: HttpRequest): Pr
   if (path.directory) return await listDirectory(context, request);
   const { attr } = await find(context.tree, path, { followLast: true }, signal);
   if (isDirectory(attr)) throw new FsError('EISDIR', 'add a slash to the path to list a directory');
+  return await namedFileReply(context, request, attr, path.names.at(-1) ?? EMPTY_BYTES);
+}
+
+/** `fileReply` with the type that the name stands for. Throws EOPNOTSUPP. */
+export async function namedFileReply(
+  context: GatewayContext,
+  request: HttpRequest,
+  attr: Attr,
+  name: Uint8Array,
+): Promise<HttpReply> {
   if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be read');
-  const name = path.names.at(-1) ?? EMPTY_BYTES;
   const download = flagOf(request.query['download'], 'download');
   return await fileReply(context, request, attr, {
     'content-type': typeOf(name),
@@ -43,14 +52,21 @@ export async function getFile(context: GatewayContext, request: HttpRequest): Pr
 /** The answer to GET or HEAD of a regular file. `described` are the headers about its content. */
 export async function fileReply(
   context: GatewayContext,
-  { method, headers, signal }: HttpRequest,
+  request: HttpRequest,
   attr: Attr,
   described: Readonly<Record<string, string>>,
 ): Promise<HttpReply> {
+  const { method, headers, signal } = request;
   // `Range` applies only to GET (RFC 9110, 14.2).
   const asked = method === 'HEAD' ? { ...headers, range: undefined } : headers;
   const answer = (file: Attr): ContentReply =>
-    contentReply(asked, { ...stateOf(file), size: file.size }, CONTENT_HEADERS, described);
+    contentReply(
+      asked,
+      { ...stateOf(file), size: file.size },
+      CONTENT_HEADERS,
+      described,
+      context.datesOf(request),
+    );
   if (method !== 'HEAD') return await sendFile(context, attr.ino as Ino, signal, answer);
   await requireAccess(context.tree, attr.ino, R_OK, signal);
   return answer(attr).reply;

@@ -76,7 +76,7 @@ export async function sortedPage(
   const sums = byUsage && (identity === undefined || textOfIdentity(identity));
   const key = JSON.stringify([ino, query['at'], query['sort'], sign, sums]);
   const wanted = { ino, limit, columnOf, byUsage, compare: comparison(sign), after, key, signal };
-  using _slot = context.downloads.hold();
+  using _slot = await context.place('listings', signal);
   const order = orders.get(key);
   if (order === undefined) return await readPage(context, wanted);
   // This read checks the rights of the client, and has mounts send their pending names.

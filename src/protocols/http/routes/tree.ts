@@ -14,31 +14,16 @@ import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
 import { R_OK, X_OK } from '../../../core/access/permission.ts';
-import type { HttpReply, HttpRequest, HttpStream } from '../../../ports/http.ts';
+import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import { describeInfo } from '../describe.ts';
 import { GatewayError } from '../errors.ts';
 import { GATEWAY_DENIED_PATHS_MAX, GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
 import { encodePath, parsePath } from '../path.ts';
-import { disposition, numberOf } from '../replies.ts';
+import { disposition, numberOf, streamed } from '../replies.ts';
 
 const SLASH = Uint8Array.of(0x2f);
 const encoder = new TextEncoder();
-
-/** The answer to a request that walks a tree. It ends when the client disconnects. */
-export function streamed(
-  context: GatewayContext,
-  headers: Readonly<Record<string, string>>,
-  body: AsyncIterable<Uint8Array>,
-): HttpReply {
-  const release = context.downloads.take();
-  const stream: HttpStream = {
-    [Symbol.asyncIterator]: () => body[Symbol.asyncIterator](),
-    close: () => Promise.resolve(release()),
-  };
-  const common = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
-  return { status: 200, headers: { ...common, ...headers }, body: stream };
-}
 
 /**
  * GET /v1/search/PATH?name=TEXT: entries below a directory whose names contain a text, as lines of
@@ -61,7 +46,8 @@ export async function searchTree(context: GatewayContext, request: HttpRequest):
       closed.denied = (closed.denied ?? 0) + 1;
     },
   });
-  return streamed(context, { 'content-type': 'application/x-ndjson' }, found(files, name, limit, closed));
+  const place = await context.place('listings', signal);
+  return streamed(place, { 'content-type': 'application/x-ndjson' }, found(files, name, limit, closed));
 }
 
 /** The last line has `closed`, which counts the directories that could not be listed. */
@@ -107,7 +93,7 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
   const members = new Archive(context, bytesOfNames(names), signal).members(
     asked.length === 0 ? [[]] : asked,
   );
-  return streamed(context, headers, zipped(members));
+  return streamed(await context.place('downloads', signal), headers, zipped(members));
 }
 
 /** client-zip begins to read at once, and does not always end `members`. They have an open file. */

@@ -24,6 +24,7 @@ import {
   removeIdleUploads,
   removeUpload,
 } from '../parts.ts';
+import { uploadOf } from '../places.ts';
 import { empty, json } from '../replies.ts';
 import { ensureUploadsFolder, findUploadsFolder } from '../uploads-folder.ts';
 
@@ -126,7 +127,7 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   const work = workOf(context, request.signal);
   const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
   const place = async (): Promise<Entry> => ({ parent: await ensureUpload(work, id), name });
-  using _slot = context.uploads.hold();
+  using _slot = await context.place(uploadOf(request), request.signal);
   await replaceFile(work.tree, await place(), undefined, {
     content,
     caller: work.ctx.caller,

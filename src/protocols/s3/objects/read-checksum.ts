@@ -4,6 +4,7 @@ import { OpenFile } from '../../../client/files/open-file.ts';
 import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { GatewayContext } from '../../http/context.ts';
+import { downloadOf } from '../../http/places.ts';
 import { type Algorithm, base64Digest, newChecksum } from '../request/checksums.ts';
 
 /** The part of a request that reading needs. */
@@ -21,7 +22,7 @@ export async function readChecksum(
   algorithm: Algorithm,
   { start, end } = { start: 0, end: attr.size },
 ): Promise<string | undefined> {
-  using _slot = context.gateway.downloads.hold();
+  using _slot = await context.gateway.place(downloadOf(end - start), ctx.signal);
   await using file = await OpenFile.open(tree, ctx, attr.ino as Ino);
   const isSame = async (): Promise<boolean> => (await file.attributes()).dataVersion === attr.dataVersion;
   const checksum = newChecksum(algorithm);

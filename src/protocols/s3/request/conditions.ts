@@ -1,7 +1,7 @@
 import { unless } from '../../../base/errno.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
-import { checkChange, isConditional } from '../../http/conditions.ts';
+import { checkChange, isConditional, stateOf } from '../../http/conditions.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { etagFrom, storedContent } from '../objects/content.ts';
@@ -37,6 +37,6 @@ export function changeCheck(
     }
     // If the file was replaced meanwhile, the commit notices that and checks again.
     const stored = await storedContent(call.tree.meta, old, call.http.signal).catch(unless('ESTALE'));
-    checkChange(conditions, { etag: etagFrom(old, stored ?? {}), mtimeSec: old.mtimeSec });
+    checkChange(conditions, stateOf(old, etagFrom(old, stored ?? {})));
   };
 }

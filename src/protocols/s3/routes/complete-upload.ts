@@ -46,7 +46,7 @@ type WantedPart = z.infer<typeof partSchema>;
 /** CompleteMultipartUpload: the object consists of the parts by reference. */
 export async function completeMultipart(call: S3Call): Promise<HttpReply> {
   const { http } = call;
-  using _slot = call.context.xmlRequests.hold();
+  using _slot = await call.placeForXml();
   // The checksums in the headers are those of the object, and not of this body.
   const others = Object.entries(http.headers).filter(([name]) => !name.startsWith(CHECKSUM_PREFIX));
   const request = { ...http, headers: Object.fromEntries(others) };

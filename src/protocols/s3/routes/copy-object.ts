@@ -2,7 +2,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { sourceModeOf } from '../../../client/files/traits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
-import { isNotModified } from '../../http/conditions.ts';
+import { isNotModified, isUnchangedSince, stateOf } from '../../http/conditions.ts';
 import { copyRange } from '../../http/parts.ts';
 import { encodeName, parsePath } from '../../http/path.ts';
 import type { S3Call } from '../call.ts';
@@ -44,7 +44,7 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
     Object.fromEntries(SOURCE_CONDITIONS.map((header) => [header, http.headers[`${SOURCE}-${header}`]])),
   );
   const etag = etagFrom(attr, await storedContent(tree.meta, attr, http.signal));
-  if (isNotModified(conditions, { etag, mtimeSec: attr.mtimeSec })) {
+  if (isNotModified(conditions, stateOf(attr, etag), isUnchangedSince)) {
     throw new S3Error('PreconditionFailed', 'the source object does not meet the conditions');
   }
   return { attr, place: `${name}/${path.names.join('/')}` };

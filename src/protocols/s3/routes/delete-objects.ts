@@ -89,7 +89,7 @@ function checkDeleted({ VersionId = 'null', LastModifiedTime, Size }: DeletedObj
 
 /** DeleteObjects: up to 1,000 keys. Each has its own outcome. */
 export async function deleteObjects(call: S3Call): Promise<HttpReply> {
-  using _slot = call.context.xmlRequests.hold();
+  using _slot = await call.placeForXml();
   const bucket = await call.bucket();
   const { Quiet, Object: objects } = await readXml(call.http, call.signer, 'Delete', deleteSchema);
   const errors: object[] = [];

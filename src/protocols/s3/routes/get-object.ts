@@ -4,6 +4,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { versionOf } from '../../../client/files/file-info.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
+import { isUnchangedSince, stateOf } from '../../http/conditions.ts';
 import { type ContentReply, contentReply } from '../../http/content-reply.ts';
 import { SANDBOX_HEADERS } from '../../http/replies.ts';
 import { typeOf } from '../../http/routes/read.ts';
@@ -57,9 +58,11 @@ async function answer(call: S3Call, attr: Attr): Promise<ContentReply> {
   const first = disposition === undefined ? {} : { 'content-disposition': disposition };
   return contentReply(
     headers,
-    { etag: etagFrom(attr, stored), mtimeSec: attr.mtimeSec, size: part?.size === 0 ? 0 : size },
+    { ...stateOf(attr, etagFrom(attr, stored)), size: part?.size === 0 ? 0 : size },
     { ...first, ...SANDBOX_HEADERS, 'x-ringfs-version': versionOf(attr) },
     others,
+    call.context.gateway.datesOf(http),
+    isUnchangedSince,
   );
 }
 

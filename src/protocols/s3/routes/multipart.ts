@@ -9,6 +9,7 @@ import { W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { copyRange, removeUpload } from '../../http/parts.ts';
+import { uploadOf } from '../../http/places.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
@@ -71,7 +72,7 @@ export async function uploadPart(call: S3Call): Promise<HttpReply> {
     return await repeatingReplaced(() => copyPart(call, upload, number));
   }
   const body = new ObjectBody(http, call.signer, (await checksumOfUpload(call, upload))?.algorithm);
-  using _slot = context.gateway.uploads.hold();
+  using _slot = await context.gateway.place(uploadOf(http), http.signal);
   await storePart(call, upload, number, {
     content: body,
     describe: () => describeFile({}, body.found),

@@ -1,7 +1,7 @@
 import { isDirectory } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
-import { isNotModified, lastModified } from '../../http/conditions.ts';
+import { isNotModified, isUnchangedSince, lastModified, stateOf } from '../../http/conditions.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { etagFrom, type StoredContent, storedContent } from '../objects/content.ts';
@@ -31,7 +31,7 @@ async function attributesOnce(call: S3Call): Promise<HttpReply> {
   const stored = await storedContent(call.tree.meta, attr, signal);
   const etag = etagFrom(attr, stored);
   const common = { 'last-modified': lastModified(attr) };
-  if (isNotModified(quotedConditions(headers), { etag, mtimeSec: attr.mtimeSec })) {
+  if (isNotModified(quotedConditions(headers), stateOf(attr, etag), isUnchangedSince)) {
     return { status: 304, headers: common };
   }
   const { checksums = {} } = stored;

@@ -1,5 +1,6 @@
 import { versionOf } from '../../../client/files/file-info.ts';
 import type { HttpReply } from '../../../ports/http.ts';
+import { uploadOf } from '../../http/places.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { describeFile } from '../objects/content.ts';
@@ -22,7 +23,7 @@ export async function putObject(call: S3Call): Promise<HttpReply> {
     const headers = { etag: `"${etag}"`, ...more, ...checksumHeaders(checksums, checksumType(checksums)) };
     return { status: 200, headers };
   };
-  using _slot = context.gateway.uploads.hold();
+  using _slot = await context.gateway.place(uploadOf(http), http.signal);
   if (path.directory) {
     for await (const data of body) if (data.length > 0) throw contentOfDirectory();
     await storeDirectory(call, path, described);

@@ -35,7 +35,7 @@ export async function getTagging(call: S3Call): Promise<HttpReply> {
 
 /** PutObjectTagging and PutBucketTagging. The content, its time and its ETag stay. */
 export async function putTagging(call: S3Call): Promise<HttpReply> {
-  using _slot = call.context.xmlRequests.hold();
+  using _slot = await call.placeForXml();
   const { TagSet } = await readXml(call.http, call.signer, 'Tagging', taggingSchema);
   await setTags(call, tagsXattr(TagSet.Tag, isOfBucket(call) ? S3_BUCKET_TAGS_MAX : S3_OBJECT_TAGS_MAX));
   return { status: isOfBucket(call) ? 204 : 200 };

@@ -150,13 +150,13 @@ describe('a save through WebDAV', () => {
 
   it('leaves the old file after a broken upload, or one of another length than announced', async () => {
     await document();
-    const { uploads } = site.gateway.gateway.context;
+    const { places } = site.gateway.gateway.context;
     const headers = { ...basic('alice', 'alice-token'), 'transfer-encoding': 'chunked' };
     const request = site.gateway.open('/dav/doc', { method: 'PUT', headers }).on('error', () => undefined);
     request.write('half');
-    await until('the upload runs', () => uploads.used === 1);
+    await until('the upload runs', () => places.used === 1);
     request.destroy();
-    await until('the upload has ended', () => uploads.used === 0);
+    await until('the upload has ended', () => places.used === 0);
     for (const body of ['', 'half', 'far too long']) {
       assert.equal(await site.alice.put('doc', body, { 'x-expected-entity-length': '8' }), 400);
     }

@@ -21,12 +21,8 @@ afterEach(async () => {
   while (fixture.server.stats().inFlight > 0) await settle();
   // After every test, no file is open and no slot taken.
   const { handles, knownInodes, dirtyBytes } = fixture.own.vfs.stats();
-  const { uploads, downloads } = fixture.gateway.context;
-  assert.deepEqual(
-    [handles, knownInodes, dirtyBytes, uploads.used, downloads.used],
-    [0, 0, 0, 0, 0],
-    'everything is closed',
-  );
+  const { places } = fixture.gateway.context;
+  assert.deepEqual([handles, knownInodes, dirtyBytes, places.used], [0, 0, 0, 0], 'everything is closed');
   await fixture.close();
 });
 
@@ -214,19 +210,6 @@ describe('PUT', () => {
     for (const type of ['text/plain', 'application/json', 'nonsense', 'multipart/form-data']) {
       assert.equal((await fixture.put(`as-${type.length}`, '{', { 'content-type': type })).status, 201, type);
     }
-  });
-
-  it('is refused above the limit of simultaneous uploads', async () => {
-    const small = await GatewayFixture.start({ uploadsMax: 1 });
-    const request = small.open('/v1/files/first', { method: 'PUT' });
-    const first = answerOf(request);
-    request.write('x');
-    while (small.gateway.context.uploads.used === 0) await settle();
-    assert.equal(errorOf(await small.put('second', 'x')).code, 'BUSY');
-    request.end();
-    assert.equal((await first).status, 201);
-    assert.equal((await small.put('second', 'x')).status, 201);
-    await small.close();
   });
 });
 
@@ -450,7 +433,7 @@ describe('a restore before the cluster is found', () => {
     fixture.gateway.serve(undefined);
     assert.equal(await status('/v1/restore/file?at=-1h', 'POST'), 503);
     assert.equal(await status('/v1/undelete/file', 'POST'), 503);
-    assert.equal(fixture.gateway.context.uploads.used, 0);
+    assert.equal(fixture.gateway.context.places.used, 0);
   });
 });
 

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { after, before, describe, it } from 'node:test';
 import { answerOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
+import { settle } from '../../../support/mount/vfs-fixture.ts';
 
 describe('the idle limit of a connection', () => {
   let fixture: GatewayFixture;
@@ -32,6 +33,24 @@ describe('the idle limit of a connection', () => {
       await fsync(...args);
     });
     assert.equal((await fixture.put('slow', 'content')).status, 201);
+  });
+
+  it('does not end an upload that waits for a place, unless its client is gone', async () => {
+    const { context } = fixture.gateway;
+    using _a = await context.places.take('uploads', { party: 'a' }, undefined);
+    using _b = await context.places.take('uploads', { party: 'b' }, undefined);
+    using _c = await context.places.take('uploads', { party: 'c' }, undefined);
+    using _d = await context.places.take('uploads', { party: 'd' }, undefined);
+    const request = fixture.open('/v1/files/waiting', { method: 'PUT' });
+    request.on('error', () => undefined).write(Buffer.alloc(8 << 20));
+    while (context.places.waiting === 0 || !socket.isPaused()) await settle();
+    await limitPasses();
+    assert.equal(socket.destroyed, false);
+    request.socket?.resetAndDestroy();
+    while (context.places.waiting > 0) {
+      socket.emit('timeout');
+      await settle();
+    }
   });
 
   it('ends a request whose body does not come', async () => {

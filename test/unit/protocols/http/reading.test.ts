@@ -124,7 +124,7 @@ describe('GET of a file', () => {
     request.end();
     await closed;
     while (fixture.own.vfs.stats().handles > 0 || fixture.server.stats().inFlight > 0) await settle();
-    assert.equal(fixture.gateway.context.downloads.used, 0);
+    assert.equal(fixture.gateway.context.places.used, 0);
     assert.equal(fixture.own.vfs.stats().knownInodes, 0);
   });
 
@@ -163,7 +163,7 @@ describe('GET of a file', () => {
     mock.mockImplementationOnce(() => Promise.resolve([bytes('The')]));
     const answer = await fixture.ask('/v1/files/fox.txt');
     assert.deepEqual([errorOf(answer).code, answer.headers.etag], ['EIO', undefined]);
-    while (fixture.gateway.context.downloads.used > 0) await settle();
+    while (fixture.gateway.context.places.used > 0) await settle();
     assert.equal(fixture.own.vfs.stats().handles, 0);
   });
 
@@ -177,17 +177,6 @@ describe('GET of a file', () => {
       lines.map(({ fields }) => (fields as { path: string }).path),
       ['/v1/files/streamed'],
     );
-  });
-
-  it('is refused above the limit of simultaneous downloads', async () => {
-    const small = await GatewayFixture.start({ downloadsMax: 0 });
-    await small.otherWrites('a', 'a');
-    const answer = await small.ask('/v1/files/a');
-    assert.deepEqual(
-      [errorOf(answer).code, answer.status, answer.headers['retry-after']],
-      ['BUSY', 503, '1'],
-    );
-    await small.close();
   });
 });
 
@@ -211,10 +200,10 @@ describe('pipelined requests', () => {
     socket.write(head('GET /v1/files/big').repeat(3));
     await once(socket, 'data');
     socket.destroy();
-    const { downloads } = fixture.gateway.context;
-    const before = downloads.used;
-    while (downloads.used === before) await settle();
-    assert.deepEqual([downloads.used, fixture.own.vfs.stats().handles], [0, 0]);
+    const { places } = fixture.gateway.context;
+    const before = places.used;
+    while (places.used === before) await settle();
+    assert.deepEqual([places.used, fixture.own.vfs.stats().handles], [0, 0]);
   });
 });
 
@@ -471,7 +460,7 @@ describe('a gateway', () => {
     const request = fixture.open('/v1/files/slow', { method: 'PUT' });
     const answer = answerOf(request);
     request.write('first ');
-    while (fixture.gateway.context.uploads.used === 0) await settle();
+    while (fixture.gateway.context.places.used === 0) await settle();
     const closed = fixture.close();
     request.end('second');
     assert.equal((await answer).status, 201);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -95,7 +96,7 @@ print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist
     assert.equal(members(body), `${file} ('latest', True, b'../elsewhere')`);
     const { context } = fixture.gateway;
     const request = { rest: '', search: '', signal: new AbortController().signal } as HttpRequest;
-    const shared = await archiveTree(context.ofLink(directory, [], context.downloads), request);
+    const shared = await archiveTree(context.ofLink(directory, []), request);
     const stream = shared.body as HttpStream;
     assert.equal(members(await buffer(stream).finally(() => stream.close())), file);
   });
@@ -108,7 +109,7 @@ print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist
     const handles = (): number => fixture.own.vfs.stats().handles;
     while (handles() === 0) await settle();
     request.destroy();
-    while (fixture.gateway.context.downloads.used > 0) await settle();
+    while (fixture.gateway.context.places.used > 0) await settle();
     await settle();
     assert.equal(handles(), 0);
   });
@@ -135,6 +136,18 @@ print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist
       return await open(...args);
     });
     await assert.rejects(fixture.ask('/v1/archive/moving'));
+  });
+
+  it('resets a connection of HTTP/1.0 after a failure, since its end would pass for complete', async (t) => {
+    await fixture.put('broken/a?parents', Buffer.alloc(4 << 20));
+    const { vfs } = fixture.own;
+    const read = vfs.read.bind(vfs);
+    const socket = connect(fixture.port, '127.0.0.1');
+    const begun = once(socket, 'data');
+    const { mock } = t.mock.method(vfs, 'read', () => begun.then(() => Promise.reject(new Error('broken'))));
+    mock.mockImplementationOnce(read);
+    socket.write('GET /v1/archive/broken HTTP/1.0\r\nhost: localhost\r\n\r\n');
+    await assert.rejects(once(socket, 'end'), { code: 'ECONNRESET' });
   });
 
   it('gives no entry a more open mode than its source has', async () => {

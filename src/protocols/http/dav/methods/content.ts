@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../../base/limits.ts';
@@ -9,12 +10,12 @@ import type { Description } from '../../../../client/files/new-content.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
 import { removeTree } from '../../../../client/files/remove-tree.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
-import { etagOf } from '../../conditions.ts';
+import { etagOf, lastModified, stateOf } from '../../conditions.ts';
 import { digestedBody } from '../../digest.ts';
 import { GatewayError } from '../../errors.ts';
-import { encodePath } from '../../path.ts';
+import { uploadOf } from '../../places.ts';
 import { CONTENT_HEADERS, empty } from '../../replies.ts';
-import { getFile } from '../../routes/read.ts';
+import { namedFileReply } from '../../routes/read.ts';
 import { checkedBody } from '../../upload.ts';
 import type { Call } from '../call.ts';
 import { permit } from '../locks/permit.ts';
@@ -37,7 +38,7 @@ export async function get(call: Call): Promise<HttpReply> {
     const headers = { ...CONTENT_HEADERS, 'content-type': 'text/plain; charset=utf-8' };
     return { status: 200, headers, body: FOLDER_TEXT };
   }
-  return await getFile(call.context, { ...call.request, rest: encodePath(names).slice(1) });
+  return await namedFileReply(call.context, call.request, attr, names.at(-1) ?? EMPTY_BYTES);
 }
 
 /** PUT: makes or replaces a file as a whole. */
@@ -62,7 +63,7 @@ export async function put(call: Call): Promise<HttpReply> {
     }
     return modified === undefined ? {} : { attributes: { mtime: { sec: modified, nsec: 0 } } };
   };
-  using _slot = context.uploads.hold();
+  using _slot = await context.place(uploadOf(request), request.signal);
   const { attr, created } = await save(call, resource, {
     content,
     describe,
@@ -71,7 +72,10 @@ export async function put(call: Call): Promise<HttpReply> {
     check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
   });
   const accepted = modified === undefined ? {} : { 'x-oc-mtime': 'accepted' };
-  return empty(created ? 201 : 204, { etag: etagOf(attr), ...accepted });
+  // The Finder begins a new file with an empty PUT, mostly in the same second as the real one.
+  if (attr.size > 0) context.datesOf(request).note(stateOf(attr));
+  // Without the date, a Mac would fetch its own file again.
+  return empty(created ? 201 : 204, { etag: etagOf(attr), 'last-modified': lastModified(attr), ...accepted });
 }
 
 function wholeNumber(text: string | undefined, header: string): number | undefined {

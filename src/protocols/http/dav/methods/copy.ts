@@ -45,7 +45,10 @@ export async function copy(call: Call): Promise<HttpReply> {
     throw new FsError('EOPNOTSUPP', 'only files and folders can be copied');
   }
   const destination = await destinationOf(call, source);
-  using _slot = call.context.uploads.hold();
+  using _slot = await call.context.place(
+    isDirectory(source.attr) ? 'uploads' : 'small uploads',
+    call.ctx.signal,
+  );
   if (isRegular(source.attr) && (destination.attr === undefined || isRegular(destination.attr))) {
     const check = async (current: Resource): Promise<void> => {
       checkOverwrite(call, current);

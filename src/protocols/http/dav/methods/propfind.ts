@@ -8,7 +8,7 @@ import { R_OK, X_OK } from '../../../../core/access/permission.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
-import { streamed } from '../../routes/tree.ts';
+import { streamed } from '../../replies.ts';
 import { elementsOf, type XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
 import { DAV_LIST_ENTRIES, DAV_PROPERTIES_MAX } from '../limits.ts';
@@ -54,7 +54,8 @@ export async function propfind(call: Call): Promise<HttpReply> {
     .filter(({ lock }) => lock.deep)
     .map(({ lock, levels }) => ({ lock, levels: levels + 1 }));
   const body = listing(own, members(call, query, resource, inherited));
-  return { ...streamed(call.context, XML_HEADERS, body), status: 207 };
+  const place = await call.context.place('listings', call.ctx.signal);
+  return { ...streamed(place, XML_HEADERS, body), status: 207 };
 }
 
 /** A request without a body asks for all properties. Throws BAD_REQUEST. */
