@@ -11,6 +11,7 @@ import type {
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientList, ClientRights, Shelves } from '../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../gen/ringfs/v1/on_behalf.ts';
 import {
   CallDenied,
   CallUnknown,
@@ -64,21 +65,45 @@ const PRODUCTION: ClusterCalls = {
   sleep: (ms) => timers.sleep(ms),
 };
 
+/** No leader has answered in time. A requested change may have taken effect. */
+export class GaveUpError extends CliError {}
+
+/** What a gateway knows beyond the addresses. */
+export interface Asking {
+  /** The leader judges each change by the rights of this login, and its audit log names her. */
+  readonly login?: Login | undefined;
+  /** The server that has led last. It is asked first, so that a silent follower costs no time. */
+  readonly likelyLeader?: (() => string | undefined) | undefined;
+}
+
 /**
  * Administration of the metadata cluster. Finds the leader and sends it requests, until a deadline.
  * Throws CliError.
  */
 export class ClusterClient {
+  readonly login: Login | undefined;
+  readonly #likelyLeader: Asking['likelyLeader'];
   readonly #calls: ClusterCalls;
   readonly #timeoutMs: number;
   #endMs: number;
   #addresses: readonly string[];
 
-  constructor(addresses: readonly string[], timeoutMs: number, calls: ClusterCalls = PRODUCTION) {
+  constructor(
+    addresses: readonly string[],
+    timeoutMs: number,
+    calls: ClusterCalls = PRODUCTION,
+    asking: Asking = {},
+  ) {
+    this.login = asking.login;
+    this.#likelyLeader = asking.likelyLeader;
     this.#addresses = addresses;
     this.#calls = calls;
     this.#timeoutMs = timeoutMs;
     this.#endMs = calls.nowMs() + timeoutMs;
+  }
+
+  static asking(addresses: readonly string[], timeoutMs: number, asking: Asking): ClusterClient {
+    return new ClusterClient(addresses, timeoutMs, PRODUCTION, asking);
   }
 
   /** The members as the leader sees them. */
@@ -180,6 +205,9 @@ export class ClusterClient {
 
   /** `why` is for the error, if the timeout ends while servers answer. */
   async leaderStatus(why = 'no leader'): Promise<ServerStatus> {
+    const likely = this.#likelyLeader?.();
+    const known = likely && leaderAmong((await askServers([likely], this.#calls)).statuses);
+    if (known) return known;
     let reason = why;
     for (;;) {
       const leftMs = this.#endMs - this.#calls.nowMs();
@@ -199,7 +227,7 @@ export class ClusterClient {
   /** Waits for POLL_INTERVAL_MS. Throws CliError with `why` if the timeout is over by then. */
   async pause(why: string): Promise<void> {
     if (this.#calls.nowMs() + POLL_INTERVAL_MS > this.#endMs) {
-      throw new CliError(
+      throw new GaveUpError(
         `gave up waiting: ${why}`,
         'see: ringfs status, or wait longer with --timeout SECONDS',
       );
@@ -239,7 +267,7 @@ async function askForPart(
   change: ClientsRequest['change'],
   part: Pick<ClientsRequest, 'only' | 'after' | 'known'>,
 ): Promise<Clients> {
-  const request = { change, checksPermissions: true, ...part };
+  const request = { change, onBehalf: change && cluster.login, checksPermissions: true, ...part };
   return (await askLeader(cluster, 'manageClients', request, { hint: 'see: ringfs client list' })).value;
 }
 

@@ -14,14 +14,16 @@ const RATE_MS_MIN = 1_000;
 const PROCESS_NAME = /^([^:]*):(\d+):(.*)$/s;
 
 type Names = ReadonlyMap<number, string>;
+type NamesOf = (uids: readonly number[]) => Promise<Names>;
 
 /** The sessions that the key of this process may see, the busiest first. Throws CliError. */
 export async function clientsByLoad(
   cluster: ClusterClient,
   callTimeoutMs?: number,
+  namesOf?: NamesOf,
 ): Promise<SessionReport[]> {
   const { sessions } = await askForSessions(cluster, { withItems: false }, callTimeoutMs);
-  return busiestFirst(await sessionReports(sessions, false, cluster));
+  return busiestFirst(await sessionReports(sessions, false, cluster, namesOf));
 }
 
 /** A client of unknown load may be the busiest of all, so it comes before the idle ones. */
@@ -110,10 +112,11 @@ export async function sessionReports(
   sessions: readonly SessionState[],
   withItems: boolean,
   cluster?: ClusterClient,
+  namesOf: NamesOf = (uids) => userNames(uids, cluster),
 ): Promise<SessionReport[]> {
   const users = sessions.flatMap(({ counts }) => counts?.load?.busiest ?? []);
   const uids = users.flatMap(({ uid, login }) => (login === undefined ? [uid] : []));
-  const names = await userNames(uids, cluster);
+  const names = await namesOf(uids);
   return sessions.map((session) => sessionReport(session, withItems, names));
 }
 

@@ -8,7 +8,15 @@ import { attrAt } from '../client/files/resolve.ts';
 import { type FilePath, pathText } from '../client/files/tree-path.ts';
 import type { MetaClient } from '../client/meta/meta-client.ts';
 import { DEFAULT_QUOTA } from '../core/namespace/usage/quotas.ts';
-import { type Limit, type Quota, type QuotaId, QuotaKind, type QuotaStatus } from '../gen/ringfs/v1/usage.ts';
+import type { Login } from '../gen/ringfs/v1/on_behalf.ts';
+import {
+  type ChangeQuota,
+  type Limit,
+  type Quota,
+  type QuotaId,
+  QuotaKind,
+  type QuotaStatus,
+} from '../gen/ringfs/v1/usage.ts';
 
 /** What a quota limits: a directory with all below it, or what a user or a group owns. */
 export type QuotaTarget = { readonly path: FilePath } | { readonly uid: number } | { readonly gid: number };
@@ -120,13 +128,15 @@ function limitsOf(limits: QuotaLimits): {
 export class Quotas {
   readonly #meta: MetaClient;
   readonly #root: Ino | undefined;
+  readonly #login: Login | undefined;
 
   /**
-   * The paths of callers begin at `root`.
+   * The paths of callers begin at `root`. A gateway names the `login` for which it changes quotas.
    *
    * @internal
    */
-  constructor(meta: MetaClient, root?: Ino) {
+  constructor(meta: MetaClient, root?: Ino, login?: Login) {
+    this.#login = login;
     this.#meta = meta;
     this.#root = root;
   }
@@ -138,11 +148,24 @@ export class Quotas {
     { force = false, signal }: SetQuotaOptions = {},
   ): Promise<QuotaInfo> {
     const change = { ...limitsOf(limits), target: await this.#idOf(target, signal), force };
-    const status = await this.#meta.quotas.change(change, signal);
     return infoOf({
-      ...status,
+      ...(await this.#change(change, signal)),
       path: 'path' in target ? posix.resolve('/', pathText(target.path)) : undefined,
     });
+  }
+
+  /**
+   * `set` for a quota that a list has shown. Its directory may have no usable path.
+   *
+   * @internal
+   */
+  async setById(target: QuotaId, limits: QuotaLimits, options: SetQuotaOptions = {}): Promise<QuotaInfo> {
+    const { force = false, signal } = options;
+    return infoOf(await this.#change({ ...limitsOf(limits), target, force }, signal));
+  }
+
+  #change(change: ChangeQuota, signal: AbortSignal | undefined): Promise<QuotaStatus> {
+    return this.#meta.quotas.change({ ...change, onBehalf: this.#login }, signal);
   }
 
   /**
@@ -184,7 +207,7 @@ export class Quotas {
     { force = false, signal }: SetQuotaOptions = {},
   ): Promise<DefaultQuota> {
     const change = { ...limitsOf(limits), target: DEFAULT_QUOTA, force };
-    const { quota } = await this.#meta.quotas.change(change, signal);
+    const { quota } = await this.#change(change, signal);
     return defaultOf(quota);
   }
 

@@ -1,5 +1,6 @@
 import type { Principal } from '../core/rules/access.ts';
 import type { Deed, Outcome } from '../core/rules/audit.ts';
+import type { Login } from '../gen/ringfs/v1/on_behalf.ts';
 
 /** The peer that asked for something. */
 export interface AuditPeer {
@@ -10,6 +11,16 @@ export interface AuditPeer {
   /** The server that carried the request to this one. */
   readonly via?: string | undefined;
 }
+
+/** The person for whom a gateway asks, with the gateway as `via`. */
+export const onBehalfOf = (login: Login | undefined, peer: AuditPeer): AuditPeer =>
+  login === undefined
+    ? peer
+    : {
+        who: { role: 'client', name: login.name, keyId: login.keyId },
+        from: login.remote,
+        via: peer.who?.name,
+      };
 
 export type AuditEvent = Deed & Outcome & AuditPeer;
 

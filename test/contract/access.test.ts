@@ -124,6 +124,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   listClients: ['sa', 'Admin/ManageClients', []],
   changeClients: ['a', 'Admin/ManageClients', [0x12, 0]],
   followAccounts: ['sa', 'Admin/ManageClients', [0xa2, 0x08, 0]],
+  changeOnBehalf: ['sa', 'Admin/ManageClients', [0x12, 0, 0xe2, 0x08, 0]],
   manageLinks: ['sa', 'Admin/ManageLinks', []],
   revokeOwnKey: ['c', 'Admin/RevokeOwnKey', []],
   manageKeys: ['a', 'Admin/ManageKeys', []],

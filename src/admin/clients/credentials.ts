@@ -5,16 +5,11 @@ import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ChangeCredentials, ClientRights, Credential } from '../../gen/ringfs/v1/namespace.ts';
 import { digestOf } from '../../io/tls/certificate.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
-import { ClusterKey } from '../../io/tls/cluster-key.ts';
-import { contentKeyLine } from '../../io/tls/content-key.ts';
-import { KeyError } from '../../io/tls/key-error.ts';
-import { readKeyFile } from '../../io/tls/key-ring.ts';
-import { CliError, usageError } from '../../text/cli-error.ts';
-import { printable, warn } from '../../text/terminal-text.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { printable } from '../../text/terminal-text.ts';
 import { askForClients } from '../cluster-client.ts';
-import { type ClusterFlags, clientOf } from '../discovery/find-servers.ts';
-import { keyFileInUse } from '../discovery/keys.ts';
 import { askForSessions } from '../sessions.ts';
+import { type DeskFlags, deskOf } from './desk.ts';
 import { type GrantFlags, grantFor } from './grant.ts';
 import { describeRights, machineAdvice, rightsNotice } from './rights.ts';
 
@@ -24,7 +19,7 @@ import { describeRights, machineAdvice, rightsNotice } from './rights.ts';
 const PAUSE_SEC = 10;
 const SESSIONS_SHOWN_MAX = 10;
 
-export interface CredentialFlags extends ClusterFlags {
+export interface CredentialFlags extends DeskFlags {
   readonly token?: boolean;
   readonly label?: string;
 }
@@ -38,7 +33,7 @@ export const named = (clients: readonly ClientState[], name: string): Client | u
   clients.find((client): client is Client => client.rights?.name === name);
 
 /** Throws CliError. */
-export async function existingClient(name: string, flags: ClusterFlags): Promise<Client> {
+export async function existingClient(name: string, flags: DeskFlags): Promise<Client> {
   const client = named(await change(flags, undefined, name), name);
   if (client !== undefined) return client;
   throw new CliError(
@@ -50,9 +45,10 @@ export async function existingClient(name: string, flags: ClusterFlags): Promise
 /** `text` is its secret, which works once the cluster has `credential`. Throws CliError. */
 export function newCredential(
   name: string,
-  { token: isToken = false, label = kindOf({ isToken }) }: CredentialFlags,
+  flags: CredentialFlags,
 ): { readonly credential: Credential; readonly text: string } {
-  const { clusterKey, contentKey } = clusterKeyInUse();
+  const { token: isToken = false, label = kindOf({ isToken }) } = flags;
+  const { clusterKey, contentKey } = deskOf(flags).keys();
   const key = issueClientKey(clusterKey, name, Date.now());
   const file = `${formatClientKey(key)}${contentKey === undefined ? '' : `${contentKey}\n`}`;
   const holder = isToken ? undefined : digestOf(createPublicKey(key.identity.privateKey));
@@ -69,26 +65,11 @@ export function newCredential(
   };
 }
 
-export function clusterKeyInUse(): {
-  readonly clusterKey: ClusterKey;
-  readonly contentKey: string | undefined;
-} {
-  const file = keyFileInUse();
-  if (file === undefined) throw usageError('clients need a cluster with a key', 'name its file with --key');
-  try {
-    const text = readKeyFile(file);
-    return { clusterKey: ClusterKey.parse(text), contentKey: contentKeyLine(text) };
-  } catch (error) {
-    if (!(error instanceof KeyError)) throw error;
-    throw new CliError(`${file} has no key of a cluster: ${error.message}`, 'only that key makes others');
-  }
-}
-
 /** Returns the client after the change. Throws CliError. */
-export async function changeCredential(
+async function changeCredential(
   name: string,
   wanted: Exclude<ChangeCredentials['change'], { $case: 'note' } | undefined>,
-  flags: ClusterFlags,
+  flags: DeskFlags,
 ): Promise<Client> {
   const client = named(
     await change(flags, { $case: 'credentials', value: { name, change: wanted } }, name),
@@ -103,6 +84,10 @@ export async function changeCredential(
   );
 }
 
+/** Ends one credential, and the tokens that were made with it. Throws CliError. */
+export const revokeCredential = (name: string, keyId: string, flags: DeskFlags): Promise<Client> =>
+  changeCredential(name, { $case: 'revoke', value: keyId }, flags);
+
 /** Gives an existing client a further credential, and returns its secret. Throws CliError. */
 export async function addCredential({ rights: before }: Client, flags: CredentialFlags): Promise<string> {
   const { name } = before;
@@ -115,11 +100,15 @@ export async function addCredential({ rights: before }: Client, flags: Credentia
   const { credential, text } = newCredential(name, flags);
   const { rights } = await changeCredential(name, { $case: 'add', value: credential }, flags);
   const label = credentialsOf(rights).find(({ keyId }) => keyId === credential.keyId)?.label;
-  warn(`${name} has a new ${kindOf(credential)} with the label ${label}, and may ${describeRights(rights)}`);
+  deskOf(flags).tell(
+    `${name} has a new ${kindOf(credential)} with the label ${label}, and may ${describeRights(rights)}`,
+  );
   if (rights.rootSquash === true && flags.token === true) {
-    warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
+    deskOf(flags).tell(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
   }
-  if (rights.suspended === true) warn(`warning: ${name} is suspended; see: ringfs client resume --help`);
+  if (rights.suspended === true) {
+    deskOf(flags).tell(`warning: ${name} is suspended; see: ringfs client resume --help`);
+  }
   return text;
 }
 
@@ -137,7 +126,7 @@ export async function warnOfEnd({ rights, connectedFrom }: Client, flags: Creden
   const users = connectedFrom.length === 0 ? [] : await usersOf(name, connectedFrom, flags);
   const ended = credentials.map(({ label }) => label).join(', ');
   const kind = kindOf({ isToken });
-  warn(
+  deskOf(flags).tell(
     [
       `warning: this ends every key and token that ${name} has now (${ended})`,
       ...users.slice(0, SESSIONS_SHOWN_MAX).map((user) => `  in use by ${printable(user)}`),
@@ -151,12 +140,8 @@ export async function warnOfEnd({ rights, connectedFrom }: Client, flags: Creden
 }
 
 /** The live sessions of a client. A connection without a session has only its address. */
-async function usersOf(
-  name: string,
-  connectedFrom: readonly string[],
-  flags: ClusterFlags,
-): Promise<string[]> {
-  const { sessions } = await askForSessions(clientOf(flags), { withItems: false });
+async function usersOf(name: string, connectedFrom: readonly string[], flags: DeskFlags): Promise<string[]> {
+  const { sessions } = await askForSessions(deskOf(flags).cluster(), { withItems: false });
   return connectedFrom.map((remote) => {
     const session = sessions.find((each) => each.key === name && each.remote === remote);
     return session === undefined ? remote : `session ${session.id}, ${session.name}, from ${remote}`;
@@ -193,17 +178,19 @@ export async function admitClient(name: string, credential: Credential, flags: C
     credentials: { all: [credential] },
   };
   const granted = named(await change(flags, { $case: 'add', value }, name), name)?.rights;
-  warn(rightsNotice(name, { before, granted }));
+  deskOf(flags).tell(rightsNotice(name, { before, granted }));
   if (wanted.rootSquash === true && before?.rootSquash !== true) {
-    warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
+    deskOf(flags).tell(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
   }
   if (flags.label !== undefined && granted?.credentials === undefined) {
-    warn('warning: the label was not stored; that needs cluster level 6, see: ringfs cluster upgrade');
+    deskOf(flags).tell(
+      'warning: the label was not stored; that needs cluster level 6, see: ringfs cluster upgrade',
+    );
   }
 }
 
 export const change = (
-  flags: ClusterFlags,
+  flags: DeskFlags,
   wanted: ClientsRequest['change'],
   name?: string,
-): Promise<readonly ClientState[]> => askForClients(clientOf(flags), wanted, name);
+): Promise<readonly ClientState[]> => askForClients(deskOf(flags).cluster(), wanted, name);

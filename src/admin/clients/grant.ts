@@ -3,20 +3,20 @@ import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import { accountsOf, isOrdinaryUid } from '../../io/os/owner-names.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type ClusterFlags, clientOf } from '../discovery/find-servers.ts';
 import { ownerOfText } from '../owners.ts';
 import type { Naming } from './actor.ts';
+import { type DeskFlags, deskOf } from './desk.ts';
 import { type RightsFlags, wantedRights } from './rights.ts';
 
 /** Turns flags into rights, with the user database of this machine and the level of the cluster. */
 
-export interface GrantFlags extends ClusterFlags, Omit<RightsFlags, 'groups'> {
+export interface GrantFlags extends DeskFlags, Omit<RightsFlags, 'groups'> {
   /** Names or numbers, between commas. */
   readonly groups?: string;
 }
 
-export const hasPermissions = async (flags: ClusterFlags): Promise<boolean> =>
-  knownLevel((await clientOf(flags).leaderStatus()).cluster) >= LEVEL.permissions;
+export const hasPermissions = async (flags: DeskFlags): Promise<boolean> =>
+  knownLevel((await deskOf(flags).cluster().leaderStatus()).cluster) >= LEVEL.permissions;
 
 /** `before` is undefined for a new name. Throws CliError. */
 export async function grantFor(

@@ -9,13 +9,13 @@ import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { Quotas } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes } from '../../text/output.ts';
-import { warn } from '../../text/terminal-text.ts';
 import { askForClients, changeRights } from '../cluster-client.ts';
-import { type ClusterFlags, clientOf } from '../discovery/find-servers.ts';
 import { type Session, withHints } from '../file-session.ts';
 import { accountOf, ownerOfText } from '../owners.ts';
-import { addClientKey, addCredential, type Client, clusterKeyInUse, named } from './credentials.ts';
+import { addClientKey, addCredential, type Client, named } from './credentials.ts';
+import { type Desk, type DeskFlags, deskOf } from './desk.ts';
 import { hasPermissions } from './grant.ts';
+import { actsAs } from './person.ts';
 import { describeRights } from './rights.ts';
 
 /**
@@ -26,11 +26,13 @@ import { describeRights } from './rights.ts';
 const HOME_MODE = 0o700;
 const LABEL = 'web';
 
-export interface HomeFlags extends ClusterFlags {
+export interface HomeFlags extends DeskFlags {
   readonly path?: string;
   readonly owner?: string;
   /** Bytes. */
   readonly quota?: number;
+  /** Refuses a name or a uid that the cluster has already. So no earlier token is shown again. */
+  readonly onlyNew?: boolean;
 }
 
 interface Home {
@@ -42,13 +44,15 @@ interface Home {
 const ownerText = ({ uid, gid }: Owner): string => `${uid}:${gid}`;
 
 /** A name of release 0.4.0 is confined to its home. */
-const homeOf = (rights: Grant | undefined): string | undefined => rights?.home ?? rights?.subtree?.path;
+export const homeOf = (rights: Grant | undefined): string | undefined =>
+  rights?.home ?? rights?.subtree?.path;
 
 /** Returns the token of the login too. Throws CliError. */
 export async function provideHome(name: string, flags: HomeFlags) {
+  const desk = deskOf(flags);
   // Without this key, the last step would fail.
-  clusterKeyInUse();
-  const clients = await askForClients(clientOf(flags), undefined);
+  desk.keys();
+  const clients = await askForClients(desk.cluster(), undefined);
   const known = named(clients, name)?.rights;
   const path = posix.resolve(flags.path ?? homeOf(known) ?? `/home/${name}`);
   if (path === '/') throw usageError('the root of the tree cannot be a home', 'name a directory with --path');
@@ -57,19 +61,32 @@ export async function provideHome(name: string, flags: HomeFlags) {
     throw usageError('the login of a home with the uid 0 would be root', 'name another --owner');
   }
   const home = { name, path, owner };
-  const quota = await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
+  if (flags.onlyNew === true) checkNew(home, clients);
+  const furnish = async (session: Session): Promise<number | null> => {
     const found = await directoryAt(session, home);
-    checkClaims(home, found, clients);
-    if (found === undefined) await makeHome(session, home);
-    else warn(`${path} exists, and belongs to ${ownerText(found)}`);
-    const quotas = new Quotas(session.client.meta);
+    checkClaims(home, found, clients, desk);
+    if (found === undefined) await makeHome(session, home, desk);
+    else desk.tell(`${path} exists, and belongs to ${ownerText(found)}`);
+    const quotas = new Quotas(session.client.meta, undefined, desk.cluster().login);
     if (flags.quota !== undefined) await quotas.set({ path }, { bytes: flags.quota });
     const { bytes } = (await quotas.get({ path }))[0];
-    warn(bytes === null ? `${path} has no quota of its own` : `${path} may hold ${formatBytes(bytes)}`);
+    desk.tell(bytes === null ? `${path} has no quota of its own` : `${path} may hold ${formatBytes(bytes)}`);
     return bytes;
-  });
+  };
+  const hints = { EDQUOT: 'choose a higher --quota' };
+  const quota = await (desk.session ? furnish(desk.session) : withHints(flags, hints, furnish));
   const token = await loginOf(home, named(clients, name), flags);
   return { name, path, owner: ownerText(owner), quota, token };
+}
+
+/** Throws CliError. */
+function checkNew({ name, owner }: Home, clients: readonly ClientState[]): void {
+  if (named(clients, name) !== undefined) throw new CliError(`the name ${name} exists already`);
+  const other = clients.find(({ rights }) => actsAs(rights, owner.uid))?.rights;
+  if (other === undefined) return;
+  throw new CliError(
+    `${other.name} has the user number ${owner.uid} already, and both would own the same files`,
+  );
 }
 
 /** Throws CliError. */
@@ -106,6 +123,7 @@ function checkClaims(
   { name, path, owner }: Home,
   found: FileInfo | undefined,
   clients: readonly ClientState[],
+  desk: Desk,
 ): void {
   const own = named(clients, name)?.rights;
   const former = homeOf(own);
@@ -152,7 +170,9 @@ function checkClaims(
     const host = other.squash && homeOf(other);
     const isHost = host !== undefined && isWithin(path, host);
     if (!isHost && !tenants.includes(other) && other.squash?.uid !== owner.uid) continue;
-    warn(`warning: the client ${other.name} shares this uid or directory: it may ${describeRights(other)}`);
+    desk.tell(
+      `warning: the client ${other.name} shares this uid or directory: it may ${describeRights(other)}`,
+    );
   }
 }
 
@@ -160,43 +180,44 @@ function isWithin(path: string, directory: string): boolean {
   return `${posix.resolve(path)}/`.startsWith(`${posix.resolve(directory)}/`);
 }
 
-async function makeHome(session: Session, home: Home): Promise<void> {
+async function makeHome(session: Session, home: Home, desk: Desk): Promise<void> {
   const [{ files, client }, { path, owner }] = [session, home];
   await files.mkdir(posix.dirname(path), { parents: true });
   // Another user may have been faster.
   await directoryAt(session, home);
   // Made by its owner, so that no interruption leaves a directory of somebody else.
   await new Files({ meta: client.tree, files: client.files }, owner).mkdir(path, { mode: HOME_MODE });
-  warn(`made ${path} for ${ownerText(await files.stat(path))}`);
+  desk.tell(`made ${path} for ${ownerText(await files.stat(path))}`);
 }
 
 /** A token follows from its id. So a repeated command prints the token of the first one. */
 async function loginOf(
   { name, path, owner }: Home,
   client: Client | undefined,
-  flags: ClusterFlags,
+  flags: DeskFlags,
 ): Promise<string> {
+  const desk = deskOf(flags);
   const wanted = { ...flags, token: true, label: LABEL };
   // Below the level, a gateway or a leader may check no permissions, and only the path protects.
   const place = (await hasPermissions(flags)) ? { home: path, path: '/' } : { path };
   if (client === undefined) return await addClientKey(name, { ...wanted, ...place, squash: owner });
   const { rights } = client;
   if (place.home !== undefined && homeOf(rights) !== path) {
-    await changeRights(clientOf(flags), 'set', rights, { ...rights, home: path });
+    await changeRights(desk.cluster(), 'set', rights, { ...rights, home: path });
   }
   const known = credentialsOf(client.rights).find(
     ({ label, isToken }) => label === LABEL && isToken === true,
   );
   if (known === undefined) return await addCredential(client, wanted);
-  const key = clusterKeyInUse().clusterKey.singles.findLast(
-    ({ fingerprint }) => fingerprint === (known.issuer ?? fingerprint),
-  );
+  const key = desk
+    .keys()
+    .clusterKey.singles.findLast(({ fingerprint }) => fingerprint === (known.issuer ?? fingerprint));
   if (key === undefined) {
     throw new CliError(
       `the token of ${name} is dead, because the cluster key was replaced`,
       `for a new one, first run: ringfs client revoke ${name} --only ${LABEL}`,
     );
   }
-  warn(`${name} may ${describeRights(client.rights)}, with the same token as before`);
+  desk.tell(`${name} may ${describeRights(client.rights)}, with the same token as before`);
   return `${key.tokenOf({ role: 'client', name, keyId: known.keyId })}\n`;
 }

@@ -10,7 +10,7 @@ import { CliError } from '../../text/cli-error.ts';
 export const actsAs = (rights: Grant | undefined, uid: number): boolean => rights?.squash?.uid === uid;
 
 /** The uids of root and of the anonymous user belong to no person. */
-const isOfPerson = (uid: number): boolean => uid !== 0 && uid !== ANONYMOUS_ID;
+export const isOfPerson = (uid: number): boolean => uid !== 0 && uid !== ANONYMOUS_ID;
 
 /**
  * The uid that `who` means: a name of the cluster, else a number, else an account. `accountUid`

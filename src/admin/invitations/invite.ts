@@ -41,7 +41,8 @@ export interface NewInvitation {
 export const askForInvitations = (
   cluster: ClusterClient,
   change?: InvitationsRequest['change'],
-): Promise<Invitations> => askLeader(cluster, 'manageInvitations', { change }).then(({ value }) => value);
+): Promise<Invitations> =>
+  askLeader(cluster, 'manageInvitations', { change, onBehalf: cluster.login }).then(({ value }) => value);
 
 /** `keyFile` has the key of the cluster. Throws CliError, KeyError. */
 export async function invite(

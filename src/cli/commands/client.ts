@@ -3,10 +3,10 @@ import {
   addCredential,
   type Client,
   change,
-  changeCredential,
   existingClient,
   kindOf,
   named,
+  revokeCredential,
 } from '../../admin/clients/credentials.ts';
 import { grantFor, hasPermissions } from '../../admin/clients/grant.ts';
 import { type HomeFlags, provideHome } from '../../admin/clients/home.ts';
@@ -14,7 +14,7 @@ import { namesakesOf } from '../../admin/clients/person.ts';
 import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
 import { changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
-import { credentialsOf, generationOf } from '../../core/namespace/credentials.ts';
+import { credentialsOf, endingWith, generationOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -76,9 +76,10 @@ async function revokeOne(name: string, label: string, flags: ClusterFlags): Prom
       `see: ringfs client list ${name}`,
     );
   }
-  if (flags.dryRun === true) return await printOne(flags, client, `would revoke ${label} of ${name}`);
-  const left = await changeCredential(name, { $case: 'revoke', value: keyId }, flags);
-  await printOne(flags, left, `${label} of ${name} is revoked`);
+  const [, ...made] = endingWith(client.rights, keyId).map((each) => each.label);
+  const also = made.length === 0 ? '' : `, with the tokens that it has made: ${made.join(', ')}`;
+  if (flags.dryRun === true) return await printOne(flags, client, `would revoke ${label} of ${name}${also}`);
+  await printOne(flags, await revokeCredential(name, keyId, flags), `${label} of ${name} is revoked${also}`);
 }
 
 export async function runClientResume(names: readonly string[], flags: ResumeFlags): Promise<void> {
@@ -122,6 +123,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: reado
     label: each.label,
     kind: each.isToken === undefined ? null : kindOf(each),
     id: each.keyId,
+    madeWith: each.maker,
     state: generationOf(each, accepted),
     addedAt: isoTime(each.added?.sec ?? 0),
     connectedFrom: connectedFrom.filter((_, at) => connectedKeys[at] === each.keyId),
@@ -194,7 +196,7 @@ export async function runClientToken(name: string, flags: KeyFlags): Promise<voi
   printSecret(await addCredential(await existingClient(name, flags), { ...flags, token: true }));
 }
 
-export async function runClientHome(name: string, flags: HomeFlags): Promise<void> {
+export async function runClientHome(name: string, flags: Omit<HomeFlags, 'desk' | 'onlyNew'>): Promise<void> {
   const home = await provideHome(name, flags);
   if (flags.json !== true) return printSecret(home.token);
   printSecret('');

@@ -1,4 +1,4 @@
-import { clusterKeyInUse } from '../../admin/clients/credentials.ts';
+import { clusterKeyInUse } from '../../admin/clients/desk.ts';
 import type { ClusterClient } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';

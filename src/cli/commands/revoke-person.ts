@@ -1,13 +1,11 @@
 import { posix } from 'node:path';
 import { type OwnedFiles, ownedFiles, type Place } from '../../admin/clients/owned-files.ts';
 import { actsAs, suspectsOf, uidOfPerson } from '../../admin/clients/person.ts';
-import { askForClients, askForLinks, type ClusterClient, listRights } from '../../admin/cluster-client.ts';
+import { revokeUid } from '../../admin/clients/revoke.ts';
+import { listRights } from '../../admin/cluster-client.ts';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { withFiles } from '../../admin/file-session.ts';
-import { askForInvitations } from '../../admin/invitations/invite.ts';
 import { accountOf } from '../../admin/owners.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
-import { stateOf } from '../../core/namespace/invitations.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { shellWord } from '../../setup/file-texts.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -20,30 +18,6 @@ import type { RevokeFlags } from '../definitions/access.ts';
 
 /** The JSON has all. */
 const PLACES_SHOWN_MAX = 10;
-
-interface Ended {
-  readonly name: string;
-  /** The labels of its keys and tokens. */
-  readonly credentials: readonly string[];
-  readonly links: number;
-}
-
-async function endsOf(cluster: ClusterClient, hers: readonly ClientRights[]): Promise<Ended[]> {
-  const { links } = await askForLinks(cluster, { ask: undefined });
-  return hers.map((rights) => ({
-    name: rights.name,
-    credentials: credentialsOf(rights).map(({ label }) => label),
-    links: links.filter(({ link }) => link?.maker === rights.name).length,
-  }));
-}
-
-/** The ids of the open invitations that would give a machine her rights. */
-async function invitationsOf(cluster: ClusterClient, uid: number): Promise<string[]> {
-  const { invitations, nowMs } = await askForInvitations(cluster);
-  return invitations
-    .filter((each) => stateOf(each, nowMs / 1000) === 'open' && actsAs(each.client, uid))
-    .map(({ id }) => id);
-}
 
 /** A shared uid could take the names of others along. Throws CliError. */
 async function confirm(who: string, uid: number, hers: readonly ClientRights[], flags: RevokeFlags) {
@@ -93,22 +67,15 @@ function filesOf(uid: number, candidates: readonly string[], flags: RevokeFlags)
 /** `who` is one of her names, her account or her uid. Throws CliError. */
 export async function revokePerson(who: string, flags: RevokeFlags): Promise<void> {
   const cluster = clientOf(flags);
-  let clients = await listRights(cluster);
+  const clients = await listRights(cluster);
   const uid = uidOfPerson(who, clients, (account) => accountOf(account)?.uid);
-  const isHers = (rights: ClientRights): boolean => actsAs(rights, uid);
-  await confirm(who, uid, clients.filter(isHers), flags);
-  const invitations = await invitationsOf(cluster, uid);
-  if (flags.dryRun !== true && invitations.length > 0) {
-    for (const value of invitations) await askForInvitations(cluster, { $case: 'revoke', value });
-    // A machine may have used one meanwhile.
-    clients = await listRights(cluster);
-  }
-  // `who` ends last, so that a repeated command finds her other names through it.
-  const hers = clients.filter(isHers).sort((a, b) => Number(a.name === who) - Number(b.name === who));
-  const revoked = await endsOf(cluster, hers);
-  for (const { name } of flags.dryRun === true ? [] : hers) {
-    await askForClients(cluster, { $case: 'revoke', value: name }, name);
-  }
+  await confirm(
+    who,
+    uid,
+    clients.filter((each) => actsAs(each, uid)),
+    flags,
+  );
+  const { hers, others, revoked, invitations } = await revokeUid(cluster, { uid, who, clients }, flags);
   const names = [who, ...hers.map(({ name }) => name)];
   const candidates = [...hers.flatMap(({ home, subtree }) => home ?? subtree?.path ?? []), `/home/${who}`];
   const files = await filesOf(
@@ -116,7 +83,6 @@ export async function revokePerson(who: string, flags: RevokeFlags): Promise<voi
     candidates.map((path) => posix.resolve('/', path)).filter((path) => path !== '/'),
     flags,
   );
-  const others = clients.filter((each) => !isHers(each));
   const suspects = suspectsOf(names, files?.homes.map(({ path }) => path) ?? [], others);
   const verb = didOrWould(flags, 'revoked', 'revoke');
   const lines = [

@@ -12,7 +12,14 @@ import type {
 } from '../../gen/ringfs/v1/namespace.ts';
 import { belowPermissions, type Grant } from '../access/grant.ts';
 import { clientNamed, clientsAmong, countClients, storeClient } from './client-shelves.ts';
-import { CREDENTIALS_MAX, credentialsOf, freeLabel, holds, withCredentials } from './credentials.ts';
+import {
+  CREDENTIALS_MAX,
+  credentialsOf,
+  endingWith,
+  freeLabel,
+  holds,
+  withCredentials,
+} from './credentials.ts';
 import { CLUSTER_KEY } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
@@ -43,7 +50,12 @@ const keepsIssuers = (rows: Rows): boolean => levelOf(rows.read(CLUSTER_KEY, CLU
 /** A replica of release 0.4 drops the fields that it does not know. */
 function withStorableIssuers(rows: Rows, client: ClientRights): ClientRights {
   if (client.credentials === undefined || keepsIssuers(rows)) return client;
-  const all = client.credentials.all.map((each) => ({ ...each, issuer: undefined, holder: undefined }));
+  const all = client.credentials.all.map((each) => ({
+    ...each,
+    issuer: undefined,
+    holder: undefined,
+    maker: undefined,
+  }));
   return { ...client, credentials: { all } };
 }
 
@@ -77,7 +89,8 @@ export function changeCredentials(
   }
   if (change.$case === 'note') return noteCredential(rows, index, client, change.value);
   if (client === undefined || !holds(client, change.value)) return done(index, 0, true);
-  const left = credentialsOf(client).filter(({ keyId }) => keyId !== change.value);
+  const ended = endingWith(client, change.value).map(({ keyId }) => keyId);
+  const left = credentialsOf(client).filter(({ keyId }) => !ended.includes(keyId));
   if (left.length === 0 && change.$case === 'leave') return removeClient(rows, index, { name });
   return setClient(rows, index, { client: withCredentials(client, left) });
 }
@@ -108,6 +121,10 @@ export function addCredential(
   wanted: Credential,
 ): ApplyOutcome {
   if (holds(client, wanted.keyId)) return done(index, 0, true);
+  // The revocation of the maker may have overtaken this command.
+  if (wanted.maker !== undefined && keepsIssuers(rows) && !holds(client, wanted.maker)) {
+    return refused(index, 'EACCES', 'your login has ended');
+  }
   const all = credentialsOf(client);
   if (all.length >= CREDENTIALS_MAX) {
     return refused(

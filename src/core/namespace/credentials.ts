@@ -16,6 +16,18 @@ export const credentialsOf = ({ keyId, added, credentials }: Holder): readonly C
 export const holds = (client: Holder, keyId: string): boolean =>
   client.credentials?.all.some((each) => each.keyId === keyId) ?? client.keyId === keyId;
 
+/**
+ * The credentials that end with `keyId`: that one, those that it has made, and so on. So the thief
+ * of a token keeps nothing after its revocation. A maker stands before all that it has made.
+ */
+export function endingWith(client: Holder, keyId: string): Credential[] {
+  const ending: Credential[] = [];
+  for (const each of credentialsOf(client)) {
+    if (each.keyId === keyId || ending.some((maker) => maker.keyId === each.maker)) ending.push(each);
+  }
+  return ending;
+}
+
 /** `old`: of the cluster key that is being replaced. `dead`: of one that has ended. */
 export type Generation = 'current' | 'old' | 'dead';
 

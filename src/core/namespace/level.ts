@@ -65,6 +65,8 @@ export const LEVEL = {
   restores: 7,
   /** The same level: a credential names the cluster key that has made it. */
   keyIssuers: 7,
+  /** The same level: a token names the credential that has made it, and ends with that one. */
+  tokenMakers: 7,
 } as const;
 
 /** The highest level that this program knows. */

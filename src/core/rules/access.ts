@@ -49,6 +49,7 @@ export type AdminCase =
   | 'listClients'
   | 'changeClients'
   | 'followAccounts'
+  | 'changeOnBehalf'
   | 'manageLinks'
   | 'revokeOwnKey'
   | 'manageKeys'
@@ -157,6 +158,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   changeClients: ADMINS,
   // Servers and gateways report what their user database says.
   followAccounts: OPERATION,
+  // A change of clients, invitations or quotas that names a login. on-behalf.ts judges that login.
+  changeOnBehalf: OPERATION,
   // Gateways ask for the people who are logged in.
   manageLinks: OPERATION,
   revokeOwnKey: ['client'],

@@ -23,7 +23,16 @@ import {
 } from '../../gen/ringfs/v1/namespace.ts';
 import { GROUPS_MAX } from '../access/grant.ts';
 import { LINK_LIFE_SEC_MAX, LINK_PATH_BYTES_MAX } from '../namespace/links.ts';
-import { address, addressOrNone, clusterId, logIndex, nodeId, nothing, serverId } from './fields.ts';
+import {
+  address,
+  addressOrNone,
+  clusterId,
+  logIndex,
+  nodeId,
+  nothing,
+  onBehalf,
+  serverId,
+} from './fields.ts';
 import { fingerprint } from './keys.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
 import {
@@ -48,7 +57,6 @@ import {
  */
 
 const INSTANCE_ID_LENGTH_MAX = 256;
-const REMOTE_LENGTH_MAX = 128;
 const SEALED_KEY_BYTES_MAX = 128;
 
 export const statusRequest = nothing;
@@ -109,6 +117,7 @@ const credential: Rule<Credential> = message({
   added: free,
   issuer: optional(fingerprint),
   holder: optional(anId),
+  maker: optional(anId),
 });
 
 const rights = {
@@ -145,6 +154,7 @@ const changeRights: Rule<ChangeRights> = message({
 
 export const clientsRequest: Rule<ClientsRequest> = message({
   checksPermissions: free,
+  onBehalf,
   // The leader only compares these three with what it has.
   only: free,
   after: free,
@@ -172,7 +182,7 @@ export const clientsRequest: Rule<ClientsRequest> = message({
 });
 
 export const linksRequest: Rule<LinksRequest> = message({
-  login: optional(message({ name: serverId, keyId: anId, remote: textUpTo(REMOTE_LENGTH_MAX) })),
+  login: onBehalf,
   ask: optional(
     oneOf<NonNullable<LinksRequest['ask']>>({
       add: message({
@@ -189,6 +199,7 @@ export const linksRequest: Rule<LinksRequest> = message({
 });
 
 export const invitationsRequest: Rule<InvitationsRequest> = message({
+  onBehalf,
   change: optional(
     oneOf<NonNullable<InvitationsRequest['change']>>({
       add: message({

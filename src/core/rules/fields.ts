@@ -1,6 +1,7 @@
 import { isAddress, isServerId } from '../../base/address.ts';
 import { BLOCK_ID_BYTES, LOG_INDEX_MAX, NODE_ID_LENGTH_MAX, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import type { BlockCopy, BlockNodeInfo, DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../../gen/ringfs/v1/on_behalf.ts';
 import { CLUSTER_ID_LENGTH_MAX, DOMAIN_LENGTH_MAX } from './limits.ts';
 import {
   between,
@@ -48,3 +49,10 @@ export const drainProgress: Rule<DrainProgress> = message({ blocksLeft: free, by
 
 /** The name of a client, or `s3:` and an access key of up to 128 characters. */
 export const login: Rule<string> = textUpTo(131);
+
+const REMOTE_LENGTH_MAX = 128;
+
+/** The person for whom a gateway asks. */
+export const onBehalf: Rule<Login | undefined> = optional(
+  message({ name: serverId, keyId: textUpTo(64), remote: textUpTo(REMOTE_LENGTH_MAX) }),
+);

@@ -48,6 +48,7 @@ import {
   historyId,
   logIndex,
   nothing,
+  onBehalf,
 } from './fields.ts';
 import { peerReport, serverHealth } from './health.ts';
 import { CLIENT_NAME_BYTES_MAX, PATH_LENGTH_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
@@ -251,7 +252,13 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     after: bytesUpTo(NAME_BYTES_MAX),
     flush: free,
   }),
-  changeQuota: message({ target: required(quotaTarget), bytes: free, files: free, force: free }),
+  changeQuota: message({
+    target: required(quotaTarget),
+    bytes: free,
+    files: free,
+    force: free,
+    onBehalf,
+  }),
   wantCredit: message({
     ino: judgedLater,
     uid: free,

@@ -1,21 +1,21 @@
-import { ClusterClient, listRights } from '../../admin/cluster-client.ts';
-import { clientsByLoad } from '../../admin/sessions.ts';
+import { listRights } from '../../admin/cluster-client.ts';
+import { clientsByLoad, type SessionReport } from '../../admin/sessions.ts';
+import { scheduleReport } from '../../admin/settings/schedule-report.ts';
 import { userNames } from '../../admin/user-names.ts';
-import { FsError } from '../../base/errno.ts';
 import { dateOf } from '../../base/instant.ts';
 import type { MetaClient } from '../../client/meta/meta-client.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { holdsServices } from '../../core/namespace/restoration.ts';
 import type { StatFsReply } from '../../gen/ringfs/v1/meta.ts';
-import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { QuotaId, QuotaPlace, QuotaStatus } from '../../gen/ringfs/v1/usage.ts';
 import { ownerNames } from '../../io/os/owner-names.ts';
 import { Quotas, type UsageList } from '../../library/quotas.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Overview } from '../../protocols/http/overview.ts';
-import { CliError } from '../../text/cli-error.ts';
+import { clientJson } from './cluster-people.ts';
+import type { GatewayDesk } from './gateway-desk.ts';
 
-/** A page that waits longer looks broken. It asks again anyway. */
-const LEADER_TIMEOUT_MS = 3_000;
+/** For one answer of the leader. The page marks its figures as old meanwhile. */
+const SESSIONS_TIMEOUT_MS = 10_000;
 /** Rows of each table of usage. `ringfs usage --all` has the others. */
 const USAGE_ROWS_MAX = 100;
 /** Without the cache, each listing would start a process. */
@@ -24,9 +24,7 @@ const NAMES_MAX = 10_000;
 
 interface OverviewComponents {
   readonly clock: Clock;
-  /** Undefined until the cluster is found. */
-  readonly meta: () => MetaClient | undefined;
-  readonly addresses: () => readonly string[];
+  readonly desk: GatewayDesk;
 }
 
 /** Asks the cluster what the web page shows of its users. */
@@ -48,7 +46,7 @@ export class ClusterOverview implements Overview {
     const known = this.#names;
     const unknown = uids.filter((uid) => !known.has(uid));
     if (unknown.length > 0) {
-      const found = await userNames(unknown, new ClusterClient(this.#c.addresses(), LEADER_TIMEOUT_MS));
+      const found = await userNames(unknown, () => this.#c.desk.names());
       for (const uid of unknown) known.set(uid, found.get(uid) ?? '');
     }
     const names = uids.map((uid) => [uid, known.get(uid) ?? ''] as const);
@@ -63,11 +61,20 @@ export class ClusterOverview implements Overview {
     return await this.#meta.statfs(signal, place);
   }
 
+  /** Throws FsError. */
+  sessions(): Promise<SessionReport[]> {
+    const { desk } = this.#c;
+    return desk.read(() =>
+      clientsByLoad(desk.cluster(), SESSIONS_TIMEOUT_MS, (uids) => this.userNames(uids)),
+    );
+  }
+
   async clients(): Promise<object> {
+    const { desk } = this.#c;
     const [sessions, rights] = await Promise.all([
-      this.#ofLeader((cluster) => clientsByLoad(cluster, LEADER_TIMEOUT_MS)),
+      this.sessions(),
       // A gateway with the key of a client is refused this list.
-      this.#ofLeader(listRights).catch(() => null),
+      desk.read(() => listRights(desk.cluster())).catch(() => null),
     ]);
     return { sessions, clients: rights?.map(clientJson) ?? null };
   }
@@ -88,22 +95,19 @@ export class ClusterOverview implements Overview {
   }
 
   async backups(): Promise<object> {
-    const { lastBackups } = await this.#ofLeader((cluster) => cluster.leaderStatus());
-    return { lastBackups: lastBackups?.backups ?? null, nowMs: dateOf(this.#meta.now()).getTime() };
+    const { desk } = this.#c;
+    const { lastBackups, backups, restore } = await desk.read(() => desk.cluster().leaderStatus());
+    const [nowMs, isHeld] = [dateOf(this.#meta.now()).getTime(), holdsServices(restore)];
+    return {
+      lastBackups: lastBackups?.backups ?? null,
+      schedules: backups?.schedules.map((each) => scheduleReport(each, isHeld, nowMs)) ?? [],
+      isLocked: backups?.isLocked === true,
+      nowMs,
+    };
   }
 
   get #meta(): MetaClient {
-    const meta = this.#c.meta();
-    if (meta === undefined) throw new FsError('EAGAIN', 'the gateway is still looking for its cluster');
-    return meta;
-  }
-
-  async #ofLeader<T>(ask: (cluster: ClusterClient) => Promise<T>): Promise<T> {
-    try {
-      return await ask(new ClusterClient(this.#c.addresses(), LEADER_TIMEOUT_MS));
-    } catch (cause) {
-      throw cause instanceof CliError ? new FsError('EAGAIN', cause.message, { cause }) : cause;
-    }
+    return this.#c.desk.client.meta;
   }
 }
 
@@ -114,14 +118,3 @@ async function named(
   const names = await namesOf(list.entries.map(({ id }) => id));
   return { ...list, entries: list.entries.map((each) => ({ ...each, name: names.get(each.id) ?? null })) };
 }
-
-/** Without the ids of its keys. */
-const clientJson = (rights: ClientRights): object => ({
-  name: rights.name,
-  readOnly: rights.readOnly,
-  path: rights.subtree?.path ?? '/',
-  owner: rights.squash ?? null,
-  ...(rights.rootSquash === true && { rootSquash: true }),
-  suspended: rights.suspended === true,
-  labels: credentialsOf(rights).map(({ label }) => label),
-});

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import {
   askForChangedClients,
   askForLinks,
-  ClusterClient,
+  type ClusterClient,
   changeRights,
 } from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
@@ -45,9 +45,11 @@ import {
 import { listenOn } from '../listen-on.ts';
 import { StartStoppedError } from '../server/first-start.ts';
 import { ClientTokens } from './client-tokens.ts';
+import { clusterChores } from './cluster-chores.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { ClusterOverview } from './cluster-overview.ts';
 import { gatewayAssets } from './gateway-assets.ts';
+import { GatewayDesk } from './gateway-desk.ts';
 import { type CertificateFiles, type CertificateSource, HttpCertificate } from './http-certificate.ts';
 import { RedisListener, type RedisListenerOptions } from './redis-listener.ts';
 import { S3ClientKeys } from './s3-client-keys.ts';
@@ -132,10 +134,16 @@ export class GatewayProcess implements MetricsSource {
     this.#options = options;
     this.#logger = logger;
     const { uid, gid, hosts, tokenKeys: keys } = options;
-    const cluster = (): ClusterClient => new ClusterClient(this.#addresses(), TOKEN_CLIENTS_TIMEOUT_MS);
+    const cluster = (): ClusterClient => desk.cluster(TOKEN_CLIENTS_TIMEOUT_MS);
     const list = (known: Shelves | undefined): ReturnType<typeof askForChangedClients> =>
       askForChangedClients(cluster(), known);
     const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list, accountsOf });
+    const desk: GatewayDesk = new GatewayDesk({
+      client: () => this.#client,
+      addresses: () => this.#addresses(),
+      tokens,
+    });
+    const overview = new ClusterOverview({ clock: this.#timers, desk });
     this.#groupKeeper =
       tokens &&
       new GroupKeeper(
@@ -154,11 +162,11 @@ export class GatewayProcess implements MetricsSource {
         timers: this.#timers,
         cluster: () => this.#report(),
         activity: (afterUnixMs) => this.#history.since(afterUnixMs),
-        overview: new ClusterOverview({
-          clock: this.#timers,
-          meta: () => this.#client?.meta,
-          addresses: () => this.#addresses(),
-        }),
+        overview,
+        chores: clusterChores(
+          { desk, overview, report: () => this.#wholeReport() },
+          options.s3 && { listen: options.s3.listen, isEncrypted: options.tls.s3 },
+        ),
         health: () => this.health(),
         tokens,
         links:
@@ -248,16 +256,21 @@ export class GatewayProcess implements MetricsSource {
   }
 
   /** Of the members. A configured server that was removed must not count as down. */
-  async #report(): Promise<ClusterReport> {
+  #wholeReport(): Promise<ClusterReport> {
     const members = this.#client?.meta.servers.members ?? [];
     const addresses = members.length > 0 ? members : this.#options.addresses;
-    const report = await clusterReport(addresses.map((address) => ({ id: address, address })));
+    return clusterReport(addresses.map((address) => ({ id: address, address })));
+  }
+
+  async #report(): Promise<ClusterReport> {
+    const report = await this.#wholeReport();
     // Every client of the gateway reads the report. It must not name the machines of the others,
     // or directories.
     const servers = report.servers.map(({ history, ...server }) => ({
       ...server,
       silentClients: undefined,
       lastBackups: undefined,
+      backups: undefined,
       alerts: undefined,
       history: history && { ...history, retentions: history.retentions.map((r) => ({ ...r, path: '' })) },
     }));

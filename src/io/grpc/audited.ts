@@ -1,6 +1,6 @@
 import { type Deed, outcomeOf } from '../../core/rules/audit.ts';
-import type { Login } from '../../gen/ringfs/v1/admin.ts';
-import type { Audit, AuditPeer } from '../../ports/audit.ts';
+import type { Login } from '../../gen/ringfs/v1/on_behalf.ts';
+import { type Audit, type AuditPeer, onBehalfOf } from '../../ports/audit.ts';
 
 type ChangeReply = Parameters<typeof outcomeOf>[0];
 
@@ -40,12 +40,11 @@ export async function noted<T>(
   return result;
 }
 
-/** The person for whom a gateway asks, with the gateway as `via`. */
-export const onBehalfOf = (login: Login | undefined, peer: AuditPeer): AuditPeer =>
-  login === undefined
-    ? peer
-    : {
-        who: { role: 'client', name: login.name, keyId: login.keyId },
-        from: login.remote,
-        via: peer.who?.name,
-      };
+/** `audited` for a request that may name a login. The note then names that person. */
+export function auditedOnBehalf<Request extends { onBehalf?: Login | undefined }, Reply extends ChangeReply>(
+  audit: Audit | undefined,
+  deedOf: (request: Request) => Deed | undefined,
+  handle: (request: Request, peer: AuditPeer) => Promise<Reply>,
+): (request: Request, peer: AuditPeer) => Promise<Reply> {
+  return (request, peer) => audited(audit, deedOf, handle)(request, onBehalfOf(request.onBehalf, peer));
+}

@@ -88,7 +88,7 @@ import {
   MetaService,
   RaftService,
 } from '../../gen/ringfs/v1/service.ts';
-import type { Audit, AuditPeer } from '../../ports/audit.ts';
+import { type Audit, type AuditPeer, onBehalfOf } from '../../ports/audit.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RaftReceiver } from '../../ports/raft-transport.ts';
 import type { RpcAcceptor } from '../../ports/rpc.ts';
@@ -96,7 +96,7 @@ import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { type Guest, guestOf } from '../tls/guest.ts';
 import { http2ServersOf, raiseConnectionWindow, raiseStreamWindow } from '../unstable/grpc-server.ts';
 import { type Admit, admitBy } from './admission.ts';
-import { audited, noted, onBehalfOf } from './audited.ts';
+import { audited, auditedOnBehalf, noted } from './audited.ts';
 import { blockReplyCodec, blockRequestCodec } from './block-codec.ts';
 import { pingTimeout, SERVER_OPTIONS } from './channel-options.ts';
 import { limitConnections } from './connection-limits.ts';
@@ -366,14 +366,13 @@ export class GrpcServer {
       ),
       manageClients: unary(
         admit,
-        ({ change }) =>
-          change === undefined
-            ? 'listClients'
-            : change.$case === 'follow'
-              ? 'followAccounts'
-              : 'changeClients',
+        ({ change, onBehalf }) => {
+          if (change === undefined) return 'listClients';
+          if (onBehalf !== undefined) return 'changeOnBehalf';
+          return change.$case === 'follow' ? 'followAccounts' : 'changeClients';
+        },
         clientsRequest,
-        audited(audit, clientDeed, handlers.clients),
+        auditedOnBehalf(audit, clientDeed, handlers.clients),
       ),
       manageLinks: unary(admit, 'manageLinks', linksRequest, (request, peer) =>
         audited(audit, linkDeed, handlers.links)(request, onBehalfOf(request.login, peer)),
@@ -386,9 +385,9 @@ export class GrpcServer {
       }),
       manageInvitations: unary(
         admit,
-        'manageInvitations',
+        ({ onBehalf }) => (onBehalf === undefined ? 'manageInvitations' : 'changeOnBehalf'),
         invitationsRequest,
-        audited(audit, invitationDeed, handlers.invitations),
+        auditedOnBehalf(audit, invitationDeed, handlers.invitations),
       ),
       manageKeys: unary(admit, 'manageKeys', keysRequest, audited(audit, keyDeed, handlers.keys)),
       renewKey: renewing(admit, handlers, audit),

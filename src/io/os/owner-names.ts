@@ -105,6 +105,14 @@ export async function ownerNames(
   return new Map(lines.map((line) => line.split(':')).map(([name = '', , id]) => [Number(id), name]));
 }
 
+/** Like `idOf`, but it does not block. Rejects with UserDatabaseError. */
+export async function findId(database: Database, name: string): Promise<number | undefined> {
+  const { lines, error } = await getent(database, [name], AbortSignal.timeout(PATIENCE_MS));
+  if (error !== undefined) throw error;
+  const id = lines[0]?.split(':')[2];
+  return id === undefined ? undefined : Number(id);
+}
+
 /** The accounts of these names that this machine knows. Rejects with UserDatabaseError. */
 export async function accountsOf(names: readonly string[]): Promise<Map<string, Account>> {
   const signal = AbortSignal.timeout(PATIENCE_MS);

@@ -6,6 +6,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { HttpMethod, HttpReply, HttpRequest, HttpRoute, HttpService } from '../../ports/http.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health } from '../../ports/metrics.ts';
+import type { Chores } from './chores.ts';
 import { GatewayContext, type ServedTree } from './context.ts';
 import { davRoutes } from './dav/dav-routes.ts';
 import { failureOf, GatewayError } from './errors.ts';
@@ -32,6 +33,7 @@ import { Places } from './places.ts';
 import { failureReply, json, numberOf } from './replies.ts';
 import { deleteFile, makeDirectory, renameFile } from './routes/change.ts';
 import { listChanges } from './routes/changes.ts';
+import { choreRoutes } from './routes/chores.ts';
 import { listDeleted, listSnapshots, listVersions, restorePath, undeletePath } from './routes/history.ts';
 import { overviewRoutes } from './routes/overview.ts';
 import { putFile } from './routes/put-file.ts';
@@ -51,6 +53,8 @@ export interface GatewayComponents {
   readonly activity: (afterUnixMs: number) => unknown;
   /** Undefined: owners have no names, and the routes about usage and clients are absent. */
   readonly overview?: Overview | undefined;
+  /** Undefined: the routes about tokens, people, quotas and alerts are absent. */
+  readonly chores?: Chores | undefined;
   /** Whether the cluster is usable. */
   readonly health: () => Promise<Health>;
   /** Undefined: there is no login, and every client may do everything. */
@@ -136,6 +140,7 @@ export class Gateway implements HttpService {
       ...this.#routes(),
       ...this.#login(options.encrypted === true),
       ...this.#links(),
+      ...(components.chores ? choreRoutes(components.chores, (request) => this.#contextOf(request)) : []),
       ...davRoutes({ timers, tokens, contextOf: (request) => this.#contextOf(request) }, this.#hosts),
       ...options.assets.map(assetRoute),
     ];

@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, it } from 'node:test';
+import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
 import { noServersError } from '../../../src/admin/no-servers.ts';
 import { askPatiently, STATUS_CALLS } from '../../../src/admin/server-statuses.ts';
-import { ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
+import { RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { isSlow } from '../../../src/io/grpc/connection-problem.ts';
 
 const STATUS = ServerStatus.decode(new Uint8Array());
@@ -50,4 +51,23 @@ describe('the first question of a command', () => {
     }
     assert.match(noServersError([address], ['not reachable', reason]).hint ?? '', /^the server runs/);
   });
+});
+
+it('asks only the likely leader while it leads, so that a silent follower costs no time', async () => {
+  const askedFor = async (likely: string): Promise<string[]> => {
+    const addresses: string[] = [];
+    const fetchStatus = async (address: string): Promise<ServerStatus> => {
+      addresses.push(address);
+      if (address === 'silent') throw new Error(SLOW);
+      return { ...STATUS, address, raft: { ...RaftStatus.decode(new Uint8Array()), role: address } };
+    };
+    const calls = { fetchStatus, nowMs: () => 0 } as Partial<ClusterCalls> as ClusterCalls;
+    const cluster = new ClusterClient(['silent', 'leader'], 1_000, calls, { likelyLeader: () => likely });
+    assert.equal((await cluster.leaderStatus()).address, 'leader');
+    return addresses;
+  };
+  assert.deepEqual(await askedFor('leader'), ['leader']);
+  for (const former of ['follower', 'silent']) {
+    assert.deepEqual(await askedFor(former), [former, 'silent', 'leader']);
+  }
 });

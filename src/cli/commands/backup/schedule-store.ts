@@ -4,12 +4,10 @@ import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-serve
 import { BACKUPS } from '../../../admin/settings/backup-schedules.ts';
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../../admin/settings/setting-store.ts';
-import type { BackupPlan, BackupRecords, BackupSchedules } from '../../../gen/ringfs/v1/backup_schedules.ts';
+import type { BackupRecords, BackupSchedules } from '../../../gen/ringfs/v1/backup_schedules.ts';
 import { isBucketUrl } from '../../../text/bucket-url.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
-import { numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { timeOfDayText } from '../../../text/time-of-day.ts';
 
 /** Its time limit begins with this call. Throws CliError. */
 export const schedulesOf = (flags: ClusterFlags): SettingStore<BackupSchedules, BackupRecords> =>
@@ -30,12 +28,4 @@ export function giveToServer(
   if (status !== 0) {
     warn(printable(`could not give ${place} to the user of the server: ${stderr?.split('\n')[0]}`));
   }
-}
-
-export function planText(plan: BackupPlan): string {
-  const { keepDaily, keepWeekly, keepMonthly, verifyDays } = plan;
-  const kept = [numbered(keepDaily, 'day'), numbered(keepWeekly, 'week'), numbered(keepMonthly, 'month')];
-  const verified =
-    verifyDays === 0 ? 'verifies nothing' : `verifies all within ${numbered(verifyDays, 'day')}`;
-  return `${plan.path} each day at ${timeOfDayText(plan)}; keeps ${kept.join(', ')}; ${verified}`;
 }

@@ -1,9 +1,8 @@
 /** The commands for the backups that the cluster makes by itself. */
 
 import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
-import { failuresText } from '../../../admin/health/backup-report.ts';
 import { backupsShown, recordOf, withRecord } from '../../../admin/settings/backup-schedules.ts';
-import { dueMs } from '../../../core/backups/rounds.ts';
+import { scheduleReport } from '../../../admin/settings/schedule-report.ts';
 import { holdsServices, TAKE_OVER } from '../../../core/namespace/restoration.ts';
 import type { BackupShown } from '../../../gen/ringfs/v1/backup_schedules.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
@@ -11,7 +10,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { didOrWould, dryRunJson, report } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { placeNameOf, planText, schedulesOf } from './schedule-store.ts';
+import { placeNameOf, schedulesOf } from './schedule-store.ts';
 
 const POLL_INTERVAL_MS = 500;
 const LOCKED = 'this key does not open the schedules of the backups';
@@ -29,17 +28,23 @@ async function shownOf(flags: ClusterFlags, typed?: string): Promise<BackupShown
   throw new CliError(printable(`no backup to ${typed} is scheduled`), 'see: ringfs backup schedules');
 }
 
-function linesOf({ plan, record, hasPassword, endpoint }: BackupShown, isHeld = false): string[] {
-  const { madeMs, madeBy, attempt, failures } = record!;
+function linesOf(shown: BackupShown, isHeld = false): string[] {
+  const { place, endpoint, hasPassword, plan, last, failure, running, nextMs } = scheduleReport(
+    shown,
+    isHeld,
+    Date.now(),
+  );
   const when = (ms: number): string => whenText(new Date(ms));
   return [
-    `${plan!.place}${endpoint && ` at ${endpoint}`}${hasPassword ? ', with a password' : ''}`,
-    `  ${planText(plan!)}`,
-    madeMs === 0 ? '  no backup has been made yet' : `  the last one began at ${when(madeMs)}, on ${madeBy}`,
-    ...(failures.length > 0 ? [`  the last run has failed ${failuresText(failures)}`] : []),
-    attempt === undefined
-      ? `  the next one begins ${isHeld ? 'after a take-over' : `at ${when(dueMs(record!, plan!, Date.now()))}`}`
-      : `  ${attempt.server} has been at work since ${when(attempt.beganMs)}`,
+    `${place}${endpoint === null ? '' : ` at ${endpoint}`}${hasPassword ? ', with a password' : ''}`,
+    `  ${plan}`,
+    last === null
+      ? '  no backup has been made yet'
+      : `  the last one began at ${when(last.beganMs)}, on ${last.server}`,
+    ...(failure === null ? [] : [`  the last run has failed ${failure.what}`]),
+    running === null
+      ? `  the next one begins ${nextMs === null ? 'after a take-over' : `at ${when(nextMs)}`}`
+      : `  ${running.server} has been at work since ${when(running.beganMs)}`,
   ].map(printable);
 }
 

@@ -5,6 +5,7 @@ import { withFiles } from '../../../admin/file-session.ts';
 import { failuresText } from '../../../admin/health/backup-report.ts';
 import { recordOf, type StoredBackups, withRecord } from '../../../admin/settings/backup-schedules.ts';
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
+import { planText } from '../../../admin/settings/schedule-report.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { Backup } from '../../../backup/manifests.ts';
 import { claim, unclaim } from '../../../backup/marker.ts';
@@ -29,7 +30,7 @@ import type { ScheduleFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { checkPlace, planOf } from './create.ts';
 import { jsonOf, textOf } from './report.ts';
-import { giveToServer, placeNameOf, planText, schedulesOf } from './schedule-store.ts';
+import { giveToServer, placeNameOf, schedulesOf } from './schedule-store.ts';
 import { checkScheduledFolder, hiddenAdvice } from './scheduled-folder.ts';
 import { passwordOf, withPlace } from './session.ts';
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { clusterKeyInUse } from '../../../admin/clients/credentials.ts';
+import { clusterKeyInUse } from '../../../admin/clients/desk.ts';
 import { type ClusterClient, listRights } from '../../../admin/cluster-client.ts';
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
 import { clientOf, findServers } from '../../../admin/discovery/find-servers.ts';

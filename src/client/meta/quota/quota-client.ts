@@ -4,6 +4,7 @@ import {
   type Quota,
   type QuotaId,
   QuotaKind,
+  type QuotaList,
   type QuotaStatus,
   type UsagePage,
 } from '../../../gen/ringfs/v1/usage.ts';
@@ -21,12 +22,16 @@ export class QuotaClient {
     const all: QuotaStatus[] = [];
     for (let end = false; !end; ) {
       const last = all.at(-1)?.quota;
-      const request = { after: last && { kind: last.kind, id: last.id }, unflushed: !flush || undefined };
-      const page = await this.#state.ask('listQuotas', request, 'quotas', signal);
+      const page = await this.page(last && { kind: last.kind, id: last.id }, signal, flush);
       all.push(...page.quotas);
       end = page.end;
     }
     return all;
+  }
+
+  /** Directories come first, then users, then groups. */
+  page(after: QuotaId | undefined, signal?: AbortSignal, flush = true): Promise<QuotaList> {
+    return this.#state.ask('listQuotas', { after, unflushed: !flush || undefined }, 'quotas', signal);
   }
 
   /** The target, even without limits. For a directory, then the quotas above it. */

@@ -28,6 +28,7 @@ import {
   Subtree,
   Time,
 } from "./namespace.ts";
+import { Login } from "./on_behalf.ts";
 import { RaftAdmission } from "./raft.ts";
 import { AdvanceRestore, RestoreStatus } from "./restoration.ts";
 import { SavedSettings } from "./saved_settings.ts";
@@ -673,7 +674,11 @@ export interface ClientsRequest {
     | string
     | undefined;
   /** of a copy, which gets the shelves that have changed */
-  known?: Shelves | undefined;
+  known?:
+    | Shelves
+    | undefined;
+  /** a gateway asks for this change, and the leader checks the rights of the login */
+  onBehalf?: Login | undefined;
 }
 
 export interface ClientsReply {
@@ -727,14 +732,6 @@ export interface LinksRequest {
     | undefined;
 }
 
-/** The person for whom a gateway asks. */
-export interface Login {
-  name: string;
-  keyId: string;
-  /** address of the person's machine */
-  remote: string;
-}
-
 export interface NewLink {
   id: string;
   ino: number;
@@ -780,9 +777,14 @@ export interface LinkRefusal {
 
 /** Returns the invitations, after the change if one is given. Only the leader answers. */
 export interface InvitationsRequest {
-  change: { $case: "add"; value: Invitation } | //
-  /** id */
-  { $case: "revoke"; value: string } | undefined;
+  change:
+    | { $case: "add"; value: Invitation }
+    | //
+    /** id */
+    { $case: "revoke"; value: string }
+    | undefined;
+  /** a gateway lists or revokes for this administrator */
+  onBehalf?: Login | undefined;
 }
 
 export interface InvitationsReply {
@@ -5010,7 +5012,14 @@ export const RemovalCost: MessageFns<RemovalCost> = {
 };
 
 function createBaseClientsRequest(): ClientsRequest {
-  return { change: undefined, checksPermissions: undefined, only: undefined, after: undefined, known: undefined };
+  return {
+    change: undefined,
+    checksPermissions: undefined,
+    only: undefined,
+    after: undefined,
+    known: undefined,
+    onBehalf: undefined,
+  };
 }
 
 export const ClientsRequest: MessageFns<ClientsRequest> = {
@@ -5046,6 +5055,9 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
     }
     if (message.known !== undefined) {
       Shelves.encode(message.known, writer.uint32(1090).fork()).join();
+    }
+    if (message.onBehalf !== undefined) {
+      Login.encode(message.onBehalf, writer.uint32(1122).fork()).join();
     }
     return writer;
   },
@@ -5141,6 +5153,14 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.known = Shelves.decode(reader, reader.uint32());
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.onBehalf = Login.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -5450,74 +5470,6 @@ export const LinksRequest: MessageFns<LinksRequest> = {
             }
 
             message.ask = { $case: "find", value: reader.string() };
-            continue;
-          }
-        }
-        if ((tag & 7) === 4 || tag === 0) {
-          break;
-        }
-        reader.skip(tag & 7);
-      }
-      return message;
-    } finally {
-      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
-    }
-  },
-};
-
-function createBaseLogin(): Login {
-  return { name: "", keyId: "", remote: "" };
-}
-
-export const Login: MessageFns<Login> = {
-  encode(message: Login, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.name !== "") {
-      writer.uint32(10).string(message.name);
-    }
-    if (message.keyId !== "") {
-      writer.uint32(18).string(message.keyId);
-    }
-    if (message.remote !== "") {
-      writer.uint32(26).string(message.remote);
-    }
-    return writer;
-  },
-
-  decode(input: BinaryReader | Uint8Array, length?: number): Login {
-    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
-    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
-    if (previousRecursionDepth >= 100) {
-      throw new globalThis.Error("protobuf decode recursion limit exceeded");
-    }
-    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
-    try {
-      const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseLogin();
-      while (reader.pos < end) {
-        const tag = reader.uint32();
-        switch (tag >>> 3) {
-          case 1: {
-            if (tag !== 10) {
-              break;
-            }
-
-            message.name = reader.string();
-            continue;
-          }
-          case 2: {
-            if (tag !== 18) {
-              break;
-            }
-
-            message.keyId = reader.string();
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
-              break;
-            }
-
-            message.remote = reader.string();
             continue;
           }
         }
@@ -5876,7 +5828,7 @@ export const LinkRefusal: MessageFns<LinkRefusal> = {
 };
 
 function createBaseInvitationsRequest(): InvitationsRequest {
-  return { change: undefined };
+  return { change: undefined, onBehalf: undefined };
 }
 
 export const InvitationsRequest: MessageFns<InvitationsRequest> = {
@@ -5888,6 +5840,9 @@ export const InvitationsRequest: MessageFns<InvitationsRequest> = {
       case "revoke":
         writer.uint32(18).string(message.change.value);
         break;
+    }
+    if (message.onBehalf !== undefined) {
+      Login.encode(message.onBehalf, writer.uint32(1122).fork()).join();
     }
     return writer;
   },
@@ -5919,6 +5874,14 @@ export const InvitationsRequest: MessageFns<InvitationsRequest> = {
             }
 
             message.change = { $case: "revoke", value: reader.string() };
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.onBehalf = Login.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -1202,7 +1202,11 @@ export interface Credential {
     | string
     | undefined;
   /** of a key: 32 hexadecimal digits that name its public key. Needs level 7. */
-  holder?: string | undefined;
+  holder?:
+    | string
+    | undefined;
+  /** key id of the credential that has made this one, and whose end ends it. Needs level 7. */
+  maker?: string | undefined;
 }
 
 export interface ChangeCredentials {
@@ -10101,7 +10105,15 @@ export const Credentials: MessageFns<Credentials> = {
 };
 
 function createBaseCredential(): Credential {
-  return { keyId: "", label: "", isToken: undefined, added: undefined, issuer: undefined, holder: undefined };
+  return {
+    keyId: "",
+    label: "",
+    isToken: undefined,
+    added: undefined,
+    issuer: undefined,
+    holder: undefined,
+    maker: undefined,
+  };
 }
 
 export const Credential: MessageFns<Credential> = {
@@ -10123,6 +10135,9 @@ export const Credential: MessageFns<Credential> = {
     }
     if (message.holder !== undefined) {
       writer.uint32(50).string(message.holder);
+    }
+    if (message.maker !== undefined) {
+      writer.uint32(162).string(message.maker);
     }
     return writer;
   },
@@ -10186,6 +10201,14 @@ export const Credential: MessageFns<Credential> = {
             }
 
             message.holder = reader.string();
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.maker = reader.string();
             continue;
           }
         }

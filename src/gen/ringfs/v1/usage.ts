@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { Login } from "./on_behalf.ts";
 
 export const QuotaKind = {
   UNSPECIFIED: 0,
@@ -136,6 +137,8 @@ export interface ChangeQuota {
     | undefined;
   /** accept a limit below the usage */
   force: boolean;
+  /** a gateway asks for this administrator */
+  onBehalf?: Login | undefined;
 }
 
 export interface Limit {
@@ -994,7 +997,7 @@ export const Quota: MessageFns<Quota> = {
 };
 
 function createBaseChangeQuota(): ChangeQuota {
-  return { target: undefined, bytes: undefined, files: undefined, force: false };
+  return { target: undefined, bytes: undefined, files: undefined, force: false, onBehalf: undefined };
 }
 
 export const ChangeQuota: MessageFns<ChangeQuota> = {
@@ -1010,6 +1013,9 @@ export const ChangeQuota: MessageFns<ChangeQuota> = {
     }
     if (message.force !== false) {
       writer.uint32(32).bool(message.force);
+    }
+    if (message.onBehalf !== undefined) {
+      Login.encode(message.onBehalf, writer.uint32(1122).fork()).join();
     }
     return writer;
   },
@@ -1057,6 +1063,14 @@ export const ChangeQuota: MessageFns<ChangeQuota> = {
             }
 
             message.force = reader.bool();
+            continue;
+          }
+          case 140: {
+            if (tag !== 1122) {
+              break;
+            }
+
+            message.onBehalf = Login.decode(reader, reader.uint32());
             continue;
           }
         }

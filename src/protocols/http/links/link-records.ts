@@ -1,6 +1,7 @@
 import type { Identity } from '../../../core/access/person.ts';
-import type { LinkState, Login, NewLink } from '../../../gen/ringfs/v1/admin.ts';
+import type { LinkState, NewLink } from '../../../gen/ringfs/v1/admin.ts';
 import type { SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
 
 export interface OpenLink extends LinkState {
   /** The present identity of its maker. Undefined: root. */

@@ -87,7 +87,7 @@ function entryOf({ entry }: Place): Entry {
 }
 
 /** Throws TOO_LARGE, BAD_REQUEST. */
-async function jsonBody({ body }: HttpRequest): Promise<unknown> {
+export async function jsonBody({ body }: HttpRequest): Promise<unknown> {
   const tooLarge = (): Error =>
     new GatewayError('TOO_LARGE', `the body has more than ${GATEWAY_JSON_BYTES_MAX} bytes`);
   const bytes = await bytesUpTo(body, GATEWAY_JSON_BYTES_MAX, tooLarge);

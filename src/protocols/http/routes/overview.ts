@@ -25,11 +25,17 @@ export const overviewRoutes = (overview: Overview): readonly (readonly [string, 
 
 const forAdministrators =
   (answer: (request: HttpRequest) => Promise<object>): Handler =>
-  async ({ login, identity }, request) => {
-    if (isAdministrator(login) && identity === undefined) return json(200, await answer(request));
-    const reason = 'this is for administrators, whose names have --root, and no --path or --read-only';
-    throw new GatewayError('FORBIDDEN', reason);
+  async (context, request) => {
+    requireAdministrator(context);
+    return json(200, await answer(request));
   };
+
+/** Without a login, the key of the gateway decides. Throws FORBIDDEN. */
+export function requireAdministrator({ login, identity }: GatewayContext): void {
+  if (login === undefined ? identity === undefined : isAdministrator(login)) return;
+  const reason = 'this is for administrators, whose names have --root, and no --path or --read-only';
+  throw new GatewayError('FORBIDDEN', reason);
+}
 
 /**
  * GET /v1/quota/PATH: the quotas that limit this client in a directory. It is told nothing of other

@@ -4,9 +4,12 @@ import { readClient } from '../../../core/namespace/client-shelves.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
+import { changeRefusal, nameChangedBy } from '../../../core/rules/on-behalf.ts';
 import type { ClientsReply, ClientsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { ClientRights, Command, Subtree } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
 import type { Timers } from '../../../ports/clock.ts';
+import { checkLogin } from '../access/on-behalf.ts';
 import { checkGrant, checkLevel } from '../replica/check-level.ts';
 import { directoryAt } from '../replica/directory-at.ts';
 import { proposeCommand } from '../replica/propose.ts';
@@ -33,9 +36,15 @@ type Result = NonNullable<ClientsReply['result']>;
  */
 export async function manageClients(
   { replica, timers, clients, connections, flush, clusterKeys }: ManageClientsComponents,
-  { change, ...part }: ClientsRequest,
+  { change, onBehalf: login, ...part }: ClientsRequest,
 ): Promise<Result> {
   try {
+    if (change !== undefined && login !== undefined) {
+      await checkLogin(replica, login, async (asker) => {
+        const target = await readClient(replica.state, nameChangedBy(change));
+        return changeRefusal(asker, change, target, clusterKeys?.() ?? []);
+      });
+    }
     if (change?.$case === 'revoke') {
       await clients.refresh();
       if (clients.table.named(change.value) === undefined) {
@@ -45,7 +54,7 @@ export async function manageClients(
     // A mount may have made the directory ahead of the cluster.
     if (change?.$case === 'add' && change.value.subtree !== undefined) await flush();
     if (change?.$case === 'set' && change.value.wanted?.subtree?.ino === 0) await flush();
-    const command = change && (await commandOf(change, { replica, timers }));
+    const command = change && (await commandOf(change, { replica, timers }, login));
     const refused = command && (await propose(replica, command));
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
@@ -54,6 +63,7 @@ export async function manageClients(
     const keys = clusterKeys?.() ?? [];
     return { $case: 'clients', value: keys.length === 1 ? { ...value, onlyKey: keys[0] } : value };
   } catch (error) {
+    if (error instanceof FsError && login !== undefined) return { $case: 'refused', value: error.reason };
     if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
       return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
     }
@@ -78,6 +88,7 @@ export function forSender(request: ClientsRequest, { result }: ClientsReply): Cl
 async function commandOf(
   change: NonNullable<ClientsRequest['change']>,
   { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
+  login: Login | undefined,
 ): Promise<NonNullable<Command['body']>> {
   if (change.$case === 'revoke') return { $case: 'removeClient', value: { name: change.value } };
   await replica.readBarrier();
@@ -90,7 +101,8 @@ async function commandOf(
   const added = clusterTime(timers);
   if (change.$case === 'credentials') {
     const { name, change: asked } = change.value;
-    const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added } } : asked;
+    const maker = login?.name === name ? login.keyId : undefined;
+    const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added, maker } } : asked;
     return { $case: 'changeCredentials', value: { name, change: timed } };
   }
   if (change.$case !== 'add') {

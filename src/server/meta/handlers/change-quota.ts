@@ -3,6 +3,7 @@ import { noUsage } from '../../../core/namespace/usage/charge.ts';
 import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
 import { readUsageState, scanOwners } from '../../../core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
+import { administratorRefusal } from '../../../core/rules/on-behalf.ts';
 import {
   type ChangeQuota,
   type Quota,
@@ -11,6 +12,7 @@ import {
   type QuotaStatus,
   type Usage,
 } from '../../../gen/ringfs/v1/usage.ts';
+import { checkLogin } from '../access/on-behalf.ts';
 import { DIMENSIONS, usedOf } from '../leader/usage/account.ts';
 import { proposeOrFail } from '../replica/propose.ts';
 import type { SessionContext } from '../requests/context.ts';
@@ -38,6 +40,7 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
   const { quotas } = lead;
   const target = request.target!;
   const isDefault = target.kind === QuotaKind.DEFAULT;
+  if (request.onBehalf !== undefined) await checkLogin(replica, request.onBehalf, administratorRefusal);
   await checkCounted(ctx);
   return await quotas.freeze(async () => {
     const old = quotas.table.rowOf(target);
@@ -49,11 +52,14 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
     else if (!force) checkFits(target, usage, request);
     lead.check();
     await proposeOrFail(replica, { $case: 'setQuota', value: quota });
-    noteDone?.({
-      action: hasLimits(quota) ? 'quota.set' : 'quota.remove',
-      target: isDefault ? 'default' : `${KIND_NAMES[target.kind]} ${target.id}`,
-      details: { bytes: quota.bytes, files: quota.files, force },
-    });
+    noteDone?.(
+      {
+        action: hasLimits(quota) ? 'quota.set' : 'quota.remove',
+        target: isDefault ? 'default' : `${KIND_NAMES[target.kind]} ${target.id}`,
+        details: { bytes: quota.bytes, files: quota.files, force },
+      },
+      request.onBehalf,
+    );
     return quotas.table.statusOf(target, usage);
   });
 }

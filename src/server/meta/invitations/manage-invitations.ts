@@ -1,10 +1,12 @@
 import { msOfInstant } from '../../../base/instant.ts';
 import { readInvitations, withoutContentKey } from '../../../core/namespace/invitations.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
+import { administratorRefusal } from '../../../core/rules/on-behalf.ts';
 import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { KeyWrap } from '../../../ports/transport-keys.ts';
+import { checkLogin } from '../access/on-behalf.ts';
 import { checkGrant } from '../replica/check-level.ts';
 import { directoryAt } from '../replica/directory-at.ts';
 import { proposeOrFail } from '../replica/propose.ts';
@@ -33,10 +35,15 @@ export const votersFirst = (replica: Replica): string[] =>
  */
 export async function manageInvitations(
   components: ManageInvitationsComponents,
-  { change: asked }: InvitationsRequest,
+  { change: asked, onBehalf: login }: InvitationsRequest,
   creator: string,
 ): Promise<Invitations> {
   const { replica, timers } = components;
+  if (login !== undefined) {
+    await checkLogin(replica, login, (asker) =>
+      asked?.$case === 'add' ? 'only a command makes an invitation' : administratorRefusal(asker),
+    );
+  }
   await replica.readBarrier();
   if (asked !== undefined) {
     const change: typeof asked =

@@ -2,6 +2,7 @@ import type { Random } from '../../../base/random.ts';
 import type { Deed } from '../../../core/rules/audit.ts';
 import type { MemberAddresses, MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, KnownCluster, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Audit } from '../../../ports/audit.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
@@ -70,8 +71,8 @@ export interface LeaderContext extends ServerContext {
   readonly lead: LeaderState;
   /** The history that the peer has named in its hello. Absent for the requests of a session. */
   readonly known?: KnownCluster | undefined;
-  /** Notes in the audit log what the asking peer has changed. */
-  readonly noteDone?: (deed: Deed) => void;
+  /** Notes in the audit log what the asking peer has changed, or the login for which it asks. */
+  readonly noteDone?: (deed: Deed, login?: Login) => void;
 }
 
 /** The context of a request that needs a session. */

@@ -3,6 +3,7 @@ import { CALLS_IN_FLIGHT_MAX } from '../../../base/limits.ts';
 import type { RequestStats } from '../../../base/request-stats.ts';
 import { hasPieces, knowsPieces } from '../../../core/namespace/level.ts';
 import {
+  ADMIN_ACCESS,
   accessRefusal,
   META_ACCESS,
   type Principal,
@@ -27,9 +28,11 @@ import type {
   Reclaimed,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, KnownCluster, NoteReads } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { RecallCredit } from '../../../gen/ringfs/v1/usage.ts';
 import type { Audit, AuditPeer } from '../../../ports/audit.ts';
+import { onBehalfOf } from '../../../ports/audit.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../../../ports/rpc.ts';
 import { AccessError, RevokedError } from '../access/access-error.ts';
@@ -117,8 +120,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     leader: () => this.#leader(),
     session: () => this.#session(),
   };
-  readonly #noteDone = (deed: Deed): void =>
-    this.#c.audit?.note({ ...deed, ...this.#auditPeer, outcome: 'done' });
+  readonly #noteDone = (deed: Deed, login?: Login): void =>
+    this.#c.audit?.note({ ...deed, ...onBehalfOf(login, this.#auditPeer), outcome: 'done' });
   #observer = false;
   /** Of an observer. Any member answers its hello, so the leader checks this with the requests. */
   #known: KnownCluster | undefined;
@@ -251,7 +254,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if ((body as RequestBody | undefined) === undefined) {
       return this.#failed(undefined, new FsError('EINVAL', 'unknown request'));
     }
-    const refused = accessRefusal(META_ACCESS, body.$case, this.principal);
+    const refused =
+      body.$case === 'changeQuota' && body.value.onBehalf !== undefined
+        ? accessRefusal(ADMIN_ACCESS, 'changeOnBehalf', this.principal)
+        : accessRefusal(META_ACCESS, body.$case, this.principal);
     if (refused !== undefined) return this.#failed(body, new AccessError('EACCES', refused));
     // A hello waits until the list of clients is known.
     if (body.$case !== 'hello' && this.closeIfRevoked()) return undefined;

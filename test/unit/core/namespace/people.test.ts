@@ -72,6 +72,24 @@ describe('the credentials of a client', () => {
     );
   });
 
+  it('end with their maker from level 7 on, and are refused once it has ended', () => {
+    const madeBy = (maker: number, n: number): ChangeCredentials['change'] => ({
+      $case: 'add',
+      value: { keyId: keyOf(n), label: 'token', added: undefined, maker: keyOf(maker) },
+    });
+    const [old, { change, add, admitted }] = [site(), site(LEVEL.tokenMakers)];
+    for (const each of [old.change, change]) {
+      for (const n of [2, 3]) assert.equal(each(madeBy(n - 1, n)), 'ok');
+      each({ $case: 'revoke', value: keyOf(2) });
+    }
+    assert.deepEqual([old.admitted(), admitted()], [[1, 3], [1]]);
+    assert.equal(change(madeBy(2, 3)), 'your login has ended');
+    add(2);
+    change(madeBy(1, 3));
+    change({ $case: 'leave', value: keyOf(1) });
+    assert.deepEqual(admitted(), [2]);
+  });
+
   it('have an issuer and a holder from level 7 on, and never another holder', () => {
     const { apply, change, clients } = site();
     const note = (n: number, issuer: string, holder?: string): string =>
