@@ -16,6 +16,7 @@ interface Link {
   readonly id: string;
   readonly url: string;
   readonly path: string;
+  readonly problem: string | null;
 }
 
 describe('links to files and folders', () => {
@@ -98,9 +99,10 @@ describe('links to files and folders', () => {
     await tree.setAttributes('/home/alice', { mode: 0o700 });
     await tree.rename(`${top}/shared/open`, `${top}/shared/closed/open`);
     assert.deepEqual(await statuses(), [200, 404]);
+    assert.deepEqual((await listed(alice)).slice(0, 2), [{ ...file, problem: 'unreadable' }, folder]);
   });
 
-  it('list a large folder in pages', async () => {
+  it('list all of a large folder on one page, and lead a crawler to no ZIP file', async () => {
     const names = Array.from(
       { length: READDIR_ENTRIES_MAX + 2 },
       (_, at) => `a+b %ä&${String(at).padStart(4, '0')}`,
@@ -108,13 +110,11 @@ describe('links to files and folders', () => {
     await tree.mkdir('/home/alice/many');
     await forEachLimited(names, 64, (name) => tree.mkdir(`/home/alice/many/${name}`));
     const { url } = await link('many');
-    const first = (await site.ask(url)).text;
-    const second = (await site.ask(url + /href="(\?after=[^"]+)"/.exec(first)?.[1])).text;
-    const found = [...(first + second).matchAll(/href="\.\/([^"]+)\/"/g)].map(([, name]) =>
-      decodeURIComponent(name!),
+    const found = [...(await site.ask(url)).text.matchAll(/href="([^"]+)"/g)];
+    assert.deepEqual(
+      found.map(([, href]) => decodeURIComponent(href!)),
+      names.map((name) => `./${name}/`),
     );
-    assert.deepEqual(found, names);
-    assert.doesNotMatch(second, /Next page/);
   });
 
   it('reach nothing outside their folder, and nothing of its past', async () => {
@@ -170,18 +170,55 @@ describe('links to files and folders', () => {
     for (const target of forged) assert.equal(await statusOf(target), 404);
   });
 
-  it('follow a rename, and never lead to a new file or folder of the same name', async () => {
+  it('follow a rename, and never lead to an unrelated file or folder of the same name', async () => {
     await write('/home/alice/old/file');
     const [folder, file] = [await link('old'), await link('old/file')];
     await tree.rename('/home/alice/old', '/home/alice/new');
     await write('/home/alice/old/file', PRIVATE);
     for (const url of [`${folder.url}file`, file.url]) assert.equal((await site.ask(url)).text, 'shared');
+    await tree.remove('/home/alice/new/file');
     await write('/home/alice/new/file', PRIVATE);
     assert.equal(await statusOf(file.url), 404);
     await tree.remove('/home/alice/new', { recursive: true });
     await write('/home/alice/new/file', PRIVATE);
     for (const url of [folder.url, `${folder.url}file`]) assert.equal(await statusOf(url), 404);
-    assert.ok((await listed(alice)).every(({ path }) => !path.startsWith('/old')));
+    const lost = (await listed(alice)).filter(({ problem }) => problem === 'lost');
+    assert.deepEqual(lost.map(({ id }) => id).sort(), [file.id, folder.id].sort());
+    await site.done(`/v1/links?id=${file.id}`, { method: 'DELETE', token: alice });
+  });
+
+  it('show each save of their file at once, on every gateway', async () => {
+    const [put, doc] = [{ method: 'PUT', token: alice }, '/home/alice/doc'];
+    const move = (from: string, to: string) =>
+      site.done(`/dav/${from}`, { method: 'MOVE', token: alice, headers: { destination: `/dav/${to}` } });
+    await site.done('/v1/files/draft', { ...put, body: 'restore' });
+    const { url } = await link('draft');
+    await move('draft', 'doc');
+    await site.ok('snapshot', 'create', '/', 'drafted');
+    const saves: Record<string, (body: string) => Promise<unknown>> = {
+      page: (body) => site.done('/v1/files/doc', { ...put, body }),
+      webdav: (body) => site.done('/dav/doc', { ...put, body }),
+      large: (body) => site.done('/dav/doc', { ...put, body: body.padEnd(300_000) }),
+      library: (body) => write(doc, body),
+      office: async (body) => {
+        await site.done('/dav/new.tmp', { ...put, body });
+        await move('doc', 'old.tmp');
+        await move('new.tmp', 'doc');
+        await site.done('/dav/old.tmp', { method: 'DELETE', token: alice });
+      },
+      removing: async (body) => {
+        await site.done('/dav/new.tmp', { ...put, body });
+        await site.done('/dav/doc', { method: 'DELETE', token: alice });
+        assert.equal(await statusOf(url), 404);
+        await move('new.tmp', 'doc');
+      },
+      emacs: (body) => tree.rename(doc, `${doc}~`).then(() => write(doc, body)),
+      restore: () => site.done('/v1/restore/doc?at=drafted&replace', { method: 'POST', token: alice }),
+    };
+    for (const [name, save] of Object.entries(saves)) {
+      await save(name);
+      for (const gateway of [0, 1]) assert.equal((await site.ask(url, { gateway })).text.trim(), name);
+    }
   });
 
   it('stop at once when their folder or file leaves the directory of the maker', async () => {
@@ -204,7 +241,7 @@ describe('links to files and folders', () => {
     assert.match(String(page.headers['content-security-policy']), /^default-src 'none'/);
     for (const name of [...names, 'x.png']) {
       const { headers } = await site.ask(url + name);
-      assert.equal(String(headers['content-disposition']).startsWith('attachment;'), name !== 'x.png', name);
+      assert.equal(headers['content-disposition'], name === 'x.png' ? undefined : 'attachment', name);
       assert.match(String(headers['content-security-policy']), /^sandbox;/);
       assert.equal(headers['x-content-type-options'], 'nosniff');
     }

@@ -12,6 +12,7 @@ import { mergeChangeSets } from './change-set.ts';
 import { executeOps } from './commit.ts';
 import { type Ancestry, CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, giveBack, holdsAll } from './delegations.ts';
+import { followLinks } from './follow-links.ts';
 import { type Recorder, recorderFor } from './journal/recorder.ts';
 import { inodeKey } from './keys.ts';
 import { LEVEL } from './level.ts';
@@ -112,6 +113,7 @@ function applyChange(rows: Rows, index: number, session: number, change: Change,
     const { ok, changes } = executeOps(ctx, ops);
     const granted = ok.results.every(({ lock = LockOutcome.GRANTED }) => lock === LockOutcome.GRANTED);
     if (!granted) fail('EAGAIN', 'another client has the lock');
+    followLinks(rows, { time, uid: change.uid, changes });
     effects.journal?.add(change, ok, changes);
     rows.commit();
     effects.sets.push(changes);

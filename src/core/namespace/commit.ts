@@ -4,6 +4,7 @@ import type { Commit, CommitOk, CommitResult, Op, OpResult } from '../../gen/rin
 import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, delegateNewFiles } from './delegations.ts';
+import { followLinks } from './follow-links.ts';
 import { recorderFor } from './journal/recorder.ts';
 import { LEVEL, OPERATION_LEVEL } from './level.ts';
 import { mirrorOf, readOnlyReason, takesWrites } from './mirror/row.ts';
@@ -60,6 +61,7 @@ function execute(
   if (blockIds.length > 0) return resultOf({ $case: 'missingBlocks', value: { blockIds } });
   try {
     const { ok, changes } = executeOps(ctx, ops);
+    followLinks(rows, { time, uid: commit.uid, changes });
     const journal = recorderFor(rows, index);
     journal?.add(commit, ok, changes);
     journal?.write(commit.session, commit.login);

@@ -67,6 +67,8 @@ export const LEVEL = {
   keyIssuers: 7,
   /** The same level: a token names the credential that has made it, and ends with that one. */
   tokenMakers: 7,
+  /** The same level: a link follows its file through a save. */
+  followingLinks: 7,
 } as const;
 
 /** The highest level that this program knows. */

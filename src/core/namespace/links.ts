@@ -2,16 +2,17 @@ import { DAY } from '../../base/duration.ts';
 import type { ChangeLinks, ClientRights, SharedLink } from '../../gen/ringfs/v1/namespace.ts';
 import { clientsAmong } from './client-shelves.ts';
 import { holds } from './credentials.ts';
-import { LINKS_KEY } from './keys.ts';
+import { CLUSTER_KEY, LINKS_KEY } from './keys.ts';
+import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
-import { LINKS } from './rows.ts';
+import { CLUSTER, LINKS } from './rows.ts';
 import type { ApplyOutcome, RowSource, Rows } from './types.ts';
 
 /** The records of all links, in one row. docs/reference/links.md has the rules. */
 
 export const LINKS_PER_MAKER_MAX = 100;
 export const LINK_PATH_BYTES_MAX = 1_024;
-/** Each change writes the whole row. This is room for about 8,000 links with short paths. */
+/** Each change writes the whole row. This is room for about 7,000 links with short paths. */
 const ROW_BYTES_MAX = 1024 * 1024;
 export const LINK_LIFE_SEC_MAX: number = 365 * DAY;
 export const LINK_ID = /^[0-9a-f]{16}$/;
@@ -51,7 +52,8 @@ export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: 
     if (links.filter((link) => link.maker === maker.name).length >= LINKS_PER_MAKER_MAX) {
       return refused(index, 'ENOSPC', `${maker.name} has ${LINKS_PER_MAKER_MAX} links; revoke one first`);
     }
-    links.push(add);
+    const mayFollow = levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.followingLinks;
+    links.push(mayFollow ? add : { ...add, follows: undefined });
     if (LINKS.encode({ links }).length > ROW_BYTES_MAX) {
       return refused(
         index,

@@ -142,7 +142,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
 }
 
 function commitKeys(commit: Commit): Uint8Array[] {
-  const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY, MIRROR_KEY];
+  const keys = [sessionKey(commit.session), COUNTERS_KEY, HISTORY_KEY, MIRROR_KEY, LINKS_KEY];
   for (const precondition of commit.preconditions) keys.push(...preconditionKeys(precondition));
   for (const op of commit.ops) {
     for (const key of opKeys(op, commit.session)) if (!isOfNewInode(key)) keys.push(key);
@@ -166,7 +166,7 @@ const isOfNewInode = (key: Uint8Array): boolean =>
 
 function batchKeys(batch: Batch): Uint8Array[] {
   const { session, reliesOn, changes } = batch;
-  const keys = [sessionKey(session), sessionGrantsKey(session), COUNTERS_KEY, HISTORY_KEY];
+  const keys = [sessionKey(session), sessionGrantsKey(session), COUNTERS_KEY, HISTORY_KEY, LINKS_KEY];
   for (const { ino } of reliesOn) keys.push(delegationKey(ino));
   // The store has no rows of the files that the batch makes.
   const made = new Set<number | undefined>();

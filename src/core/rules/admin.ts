@@ -1,3 +1,4 @@
+import { NAME_BYTES_MAX } from '../../base/limits.ts';
 import type {
   BlockNodesRequest,
   BootstrapRequest,
@@ -13,6 +14,7 @@ import type {
   SessionsRequest,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
+import type { LinkedName } from '../../gen/ringfs/v1/namespace.ts';
 import {
   BlockNodeMode,
   type ChangeCredentials,
@@ -181,6 +183,8 @@ export const clientsRequest: Rule<ClientsRequest> = message({
   ),
 });
 
+const linkedName: Rule<LinkedName> = message({ parent: free, name: bytesUpTo(NAME_BYTES_MAX) });
+
 export const linksRequest: Rule<LinksRequest> = message({
   login: onBehalf,
   ask: optional(
@@ -191,6 +195,20 @@ export const linksRequest: Rule<LinksRequest> = message({
         isDirectory: free,
         path: bytesUpTo(LINK_PATH_BYTES_MAX),
         lifeSec: between(1, LINK_LIFE_SEC_MAX),
+        follows: optional(
+          message({
+            at: optional(linkedName),
+            left: optional(
+              message({
+                name: optional(linkedName),
+                time: optional(message({ sec: free, nsec: free })),
+                taker: free,
+              }),
+            ),
+            owner: free,
+            makerUid: free,
+          }),
+        ),
       }),
       revoke: anId,
       find: anId,

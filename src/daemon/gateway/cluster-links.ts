@@ -45,26 +45,30 @@ export class ClusterLinks implements LinkRecords {
   }
 
   async list(login: Login): Promise<readonly SharedLink[]> {
-    return (await this.#ask({ login, ask: undefined })).links.flatMap(({ link }) => link ?? []);
+    const { links, lost } = await this.#ask({ login, ask: undefined });
+    return [...lost, ...links].flatMap(({ link }) => link ?? []).sort((a, b) => a.createdSec - b.createdSec);
   }
 
   async revoke(login: Login, id: string): Promise<void> {
     await this.#ask({ login, ask: { $case: 'revoke', value: id } }).finally(() => this.#known.delete(id));
   }
 
-  async open(secret: string): Promise<OpenLink | undefined> {
+  async open(secret: string, { isOutdated = false } = {}): Promise<OpenLink | undefined> {
     const { keys, tokens, timers } = this.#c;
     const id = keys.clusterKey?.linkOfSecret(secret);
     if (id === undefined) return undefined;
     let known = this.#known.get(id);
-    if (known === undefined || timers.nowMs() - known.askedMs > TOKEN_CLIENTS_AGE_MS) {
+    if (known === undefined || isOutdated || timers.nowMs() - known.askedMs > TOKEN_CLIENTS_AGE_MS) {
       known = { askedMs: timers.nowMs(), answer: this.#ask({ ask: { $case: 'find', value: id } }) };
       this.#known.set(id, known);
     }
-    const { links, nowMs } = await known.answer;
+    const { links, lost, nowMs } = await known.answer;
     // The clock of the leader judges the expiry.
     const latestMs = nowMs + timers.nowMs() - known.askedMs;
-    const state = links.find(({ link }) => link?.id === id && latestMs < link.expiresSec * 1000);
+    // A link that has lost its file may be in the middle of a save.
+    const state = [...links, ...lost].find(
+      ({ link }) => link?.id === id && latestMs < link.expiresSec * 1000,
+    );
     if (state?.link === undefined) return undefined;
     const { maker: name, keyId } = state.link;
     const maker = await tokens.find(keys.clusterKey?.tokenOf({ role: 'client', name, keyId }) ?? '');

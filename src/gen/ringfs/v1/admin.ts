@@ -20,6 +20,7 @@ import {
   ChangeRights,
   ClientRights,
   ClusterStamp,
+  FollowedFile,
   Invitation,
   InvitedClient,
   LockRange,
@@ -738,6 +739,7 @@ export interface NewLink {
   isDirectory: boolean;
   path: Uint8Array;
   lifeSec: number;
+  follows?: FollowedFile | undefined;
 }
 
 export interface LinksReply {
@@ -755,6 +757,8 @@ export interface Links {
   links: LinkState[];
   /** Unix time at the leader */
   nowMs: number;
+  /** open links whose file or directory has no name any more */
+  lost: LinkState[];
 }
 
 export interface LinkState {
@@ -5486,7 +5490,7 @@ export const LinksRequest: MessageFns<LinksRequest> = {
 };
 
 function createBaseNewLink(): NewLink {
-  return { id: "", ino: 0, isDirectory: false, path: new Uint8Array(0), lifeSec: 0 };
+  return { id: "", ino: 0, isDirectory: false, path: new Uint8Array(0), lifeSec: 0, follows: undefined };
 }
 
 export const NewLink: MessageFns<NewLink> = {
@@ -5505,6 +5509,9 @@ export const NewLink: MessageFns<NewLink> = {
     }
     if (message.lifeSec !== 0) {
       writer.uint32(40).uint32(message.lifeSec);
+    }
+    if (message.follows !== undefined) {
+      FollowedFile.encode(message.follows, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -5560,6 +5567,14 @@ export const NewLink: MessageFns<NewLink> = {
             }
 
             message.lifeSec = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.follows = FollowedFile.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -5646,7 +5661,7 @@ export const LinksReply: MessageFns<LinksReply> = {
 };
 
 function createBaseLinks(): Links {
-  return { links: [], nowMs: 0 };
+  return { links: [], nowMs: 0, lost: [] };
 }
 
 export const Links: MessageFns<Links> = {
@@ -5656,6 +5671,9 @@ export const Links: MessageFns<Links> = {
     }
     if (message.nowMs !== 0) {
       writer.uint32(16).uint64(message.nowMs);
+    }
+    for (const v of message.lost) {
+      LinkState.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -5687,6 +5705,14 @@ export const Links: MessageFns<Links> = {
             }
 
             message.nowMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.lost.push(LinkState.decode(reader, reader.uint32()));
             continue;
           }
         }

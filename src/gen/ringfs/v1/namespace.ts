@@ -1251,6 +1251,35 @@ export interface SharedLink {
   /** Unix time */
   createdSec: number;
   expiresSec: number;
+  /** absent: `ino` never changes. Needs level 7. */
+  follows?: FollowedFile | undefined;
+}
+
+/** What a link needs to follow its file through a save (core/namespace/follow-links.ts). */
+export interface FollowedFile {
+  /** the name of the file; absent after its removal */
+  at?: LinkedName | undefined;
+  left?:
+    | LeftName
+    | undefined;
+  /** uid of the file */
+  owner: number;
+  makerUid: number;
+}
+
+export interface LinkedName {
+  parent: number;
+  name: Uint8Array;
+}
+
+/** The name that the file has given up last, perhaps as a step of a save. */
+export interface LeftName {
+  name: LinkedName | undefined;
+  time:
+    | Time
+    | undefined;
+  /** the inode that has the name now, and may become the successor */
+  taker?: number | undefined;
 }
 
 /** Oldest first; also the links row. */
@@ -10394,6 +10423,7 @@ function createBaseSharedLink(): SharedLink {
     path: new Uint8Array(0),
     createdSec: 0,
     expiresSec: 0,
+    follows: undefined,
   };
 }
 
@@ -10422,6 +10452,9 @@ export const SharedLink: MessageFns<SharedLink> = {
     }
     if (message.expiresSec !== 0) {
       writer.uint32(64).uint64(message.expiresSec);
+    }
+    if (message.follows !== undefined) {
+      FollowedFile.encode(message.follows, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -10501,6 +10534,218 @@ export const SharedLink: MessageFns<SharedLink> = {
             }
 
             message.expiresSec = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.follows = FollowedFile.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFollowedFile(): FollowedFile {
+  return { at: undefined, left: undefined, owner: 0, makerUid: 0 };
+}
+
+export const FollowedFile: MessageFns<FollowedFile> = {
+  encode(message: FollowedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.at !== undefined) {
+      LinkedName.encode(message.at, writer.uint32(10).fork()).join();
+    }
+    if (message.left !== undefined) {
+      LeftName.encode(message.left, writer.uint32(18).fork()).join();
+    }
+    if (message.owner !== 0) {
+      writer.uint32(24).uint32(message.owner);
+    }
+    if (message.makerUid !== 0) {
+      writer.uint32(32).uint32(message.makerUid);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FollowedFile {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFollowedFile();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.at = LinkedName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.left = LeftName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.owner = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.makerUid = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLinkedName(): LinkedName {
+  return { parent: 0, name: new Uint8Array(0) };
+}
+
+export const LinkedName: MessageFns<LinkedName> = {
+  encode(message: LinkedName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.parent !== 0) {
+      writer.uint32(8).uint64(message.parent);
+    }
+    if (message.name.length !== 0) {
+      writer.uint32(18).bytes(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkedName {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLinkedName();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.parent = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLeftName(): LeftName {
+  return { name: undefined, time: undefined, taker: undefined };
+}
+
+export const LeftName: MessageFns<LeftName> = {
+  encode(message: LeftName, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== undefined) {
+      LinkedName.encode(message.name, writer.uint32(10).fork()).join();
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(18).fork()).join();
+    }
+    if (message.taker !== undefined) {
+      writer.uint32(24).uint64(message.taker);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeftName {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeftName();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = LinkedName.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.taker = longToNumber(reader.uint64());
             continue;
           }
         }

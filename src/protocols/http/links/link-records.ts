@@ -11,11 +11,14 @@ export interface OpenLink extends LinkState {
 /** The links of a cluster. The methods that wait throw FsError, EAGAIN without a leader. */
 export interface LinkRecords {
   make(login: Login, wanted: Omit<NewLink, 'id'>): Promise<SharedLink>;
-  /** The open links of a person, oldest first. */
+  /** The open links of a person, oldest first, also those that have lost their files. */
   list(login: Login): Promise<readonly SharedLink[]>;
   /** Throws ENOENT unless the link is one of this person. */
   revoke(login: Login, id: string): Promise<void>;
-  /** Undefined if the secret is wrong, or the link has ended. */
-  open(secret: string): Promise<OpenLink | undefined>;
+  /**
+   * Undefined if the secret is wrong, or the link has ended. The record may be two seconds old,
+   * unless the caller has found that one to be outdated.
+   */
+  open(secret: string, options?: { readonly isOutdated: boolean }): Promise<OpenLink | undefined>;
   secretOf(id: string): string;
 }

@@ -3,8 +3,9 @@ import { DAY, secondsOfDuration } from '../../../base/duration.ts';
 import { FsError } from '../../../base/errno.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
-import { requireAccess } from '../../../client/files/person/tree-rights.ts';
+import { requireAccess, rightsOfTree } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
+import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { LINK_ID, LINK_LIFE_SEC_MAX, LINK_PATH_BYTES_MAX } from '../../../core/namespace/links.ts';
@@ -17,6 +18,7 @@ import { onlyInPresent } from '../past.ts';
 import { encodeName, encodePath, parsePath } from '../path.ts';
 import { empty, json } from '../replies.ts';
 import type { LinkRecords } from './link-records.ts';
+import { isGone, targetOf } from './link-target.ts';
 import { LINK_PREFIX } from './serve-link.ts';
 
 const LIFE_SEC_DEFAULT = 7 * DAY;
@@ -53,7 +55,7 @@ async function makeLink(call: Call, { rest, query, signal }: HttpRequest): Promi
     throw new GatewayError('BAD_REQUEST', 'expires must be a time such as 30m, 12h or 7d, and at most 365d');
   }
   const names: Uint8Array[] = [];
-  const { attr } = await find(call.context.tree, parsePath(rest), { followLast: true, names }, signal);
+  const { attr, entry } = await find(call.context.tree, parsePath(rest), { followLast: true, names }, signal);
   if (!isDirectory(attr) && !isRegular(attr)) {
     throw new FsError('EINVAL', 'only a regular file or a directory can have a link');
   }
@@ -62,14 +64,30 @@ async function makeLink(call: Call, { rest, query, signal }: HttpRequest): Promi
   if (path.length > LINK_PATH_BYTES_MAX) {
     throw new FsError('ENAMETOOLONG', `the path of a link has at most ${LINK_PATH_BYTES_MAX} bytes`);
   }
-  const wanted = { ino: attr.ino, isDirectory: isDirectory(attr), path, lifeSec };
-  return json(201, describeLink(call, await call.links.make(call.login, wanted)));
+  const follows = isRegular(attr)
+    ? { at: entry, owner: attr.uid, makerUid: call.context.caller.uid }
+    : undefined;
+  const wanted = { ino: attr.ino, isDirectory: isDirectory(attr), path, lifeSec, follows };
+  return json(201, describeLink(call, await call.links.make(call.login, wanted), null));
 }
 
 /** GET /v1/links */
-async function listLinks(call: Call): Promise<HttpReply> {
+async function listLinks(call: Call, { signal }: HttpRequest): Promise<HttpReply> {
   const links = await call.links.list(call.login);
-  return json(200, { links: links.map((link) => describeLink(call, link)).reverse() });
+  const describe = async (link: SharedLink): Promise<object> =>
+    describeLink(call, link, await problemOf(call.context.tree, link, signal));
+  return json(200, { links: (await Promise.all(links.map(describe))).reverse() });
+}
+
+/** Why a link gives 404: its file is gone, or is at present out of its maker's reach. */
+type Problem = 'lost' | 'unreadable';
+
+async function problemOf(tree: Tree, link: SharedLink, signal: AbortSignal): Promise<Problem | null> {
+  if (await isGone(tree, link.ino, signal)) return 'lost';
+  const subtree = tree.root === undefined ? undefined : { ino: tree.root, path: '' };
+  const attr = await targetOf(tree, { link, subtree }, signal);
+  const mayRead = attr && ((await rightsOfTree(tree, signal)?.permits(attr, R_OK)) ?? true);
+  return mayRead === true ? null : 'unreadable';
 }
 
 /** DELETE /v1/links?id=ID */
@@ -80,7 +98,7 @@ async function revokeLink({ links, login }: Call, { query }: HttpRequest): Promi
   return empty(204);
 }
 
-function describeLink({ links, login }: Call, link: SharedLink): object {
+function describeLink({ links, login }: Call, link: SharedLink, problem: Problem | null): object {
   const names = splitNames(link.path);
   const name = link.isDirectory ? '' : encodeName(names.at(-1)!);
   return {
@@ -89,6 +107,7 @@ function describeLink({ links, login }: Call, link: SharedLink): object {
     url: link.keyId === login.keyId ? `${LINK_PREFIX}${links.secretOf(link.id)}/${name}` : null,
     path: encodePath(names),
     type: link.isDirectory ? 'directory' : 'file',
+    problem,
     maker: link.maker,
     createdAt: new Date(link.createdSec * 1000).toISOString(),
     expiresAt: new Date(link.expiresSec * 1000).toISOString(),

@@ -2,14 +2,12 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError, hasCode, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
-import { requireAccess, rightsOfTree } from '../../../client/files/person/tree-rights.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
-import { clientRoot, type Tree } from '../../../client/files/tree.ts';
+import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import { R_OK, X_OK } from '../../../core/access/permission.ts';
-import { isInside } from '../../../core/rules/subtree.ts';
 import type { LinkState } from '../../../gen/ringfs/v1/admin.ts';
-import type { Attr, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { HttpReply, HttpRequest, HttpRoute } from '../../../ports/http.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -22,6 +20,7 @@ import { archiveTree } from '../routes/tree.ts';
 import { repeatingStale } from '../send-file.ts';
 import { sentWhileAllowed } from '../while-allowed.ts';
 import type { LinkRecords } from './link-records.ts';
+import { isGone, openCurrent, targetOf } from './link-target.ts';
 import { listingPage, messagePage } from './listing-page.ts';
 
 export const LINK_PREFIX = '/s/';
@@ -80,7 +79,7 @@ export function linkRoute(components: LinkComponents): HttpRoute {
 }
 
 const ended = (): GatewayError =>
-  new GatewayError('NOT_FOUND', 'this link has expired, was revoked, or is incomplete');
+  new GatewayError('NOT_FOUND', 'this link has expired, was revoked, has lost its file, or is incomplete');
 
 async function serve(
   { links, timers, context: gateway }: LinkComponents,
@@ -88,7 +87,7 @@ async function serve(
 ): Promise<HttpReply> {
   const { signal, query } = request;
   const [secret = '', ...below] = request.rest.split('/');
-  const state = await links.open(secret);
+  const state = await openCurrent(links, secret, () => gateway.tree, signal);
   const stillAllowed = async (): Promise<void> => {
     if ((await links.open(secret))?.link === undefined) throw ended();
   };
@@ -106,7 +105,12 @@ async function serve(
     // The name in the address only serves programs that save the file.
     if (path.names.length > 1) throw new FsError('ENOTDIR');
     const alone = context.ofLink(undefined, title);
-    const reply = await fileReply(alone, request, top, contentHeaders(request, title[0] ?? EMPTY_BYTES));
+    const reply = await fileReply(
+      alone,
+      request,
+      top,
+      contentHeaders(request, title[0] ?? EMPTY_BYTES, disposition),
+    );
     return whileReadable(reply, () => requireAccess(alone.tree, top.ino, R_OK, signal));
   }
   if (below.length === 0) return withSlash(secret, request);
@@ -118,19 +122,22 @@ async function serve(
     await requireAccess(inside.tree, attr.ino, R_OK, signal);
   };
   if (isRegular(attr)) {
-    return whileReadable(await fileReply(inside, request, attr, contentHeaders(request, name)), checkPath);
+    // The address has the name. rclone would take one in the header for a path from the top.
+    const described = contentHeaders(request, name, () => 'attachment');
+    return whileReadable(await fileReply(inside, request, attr, described), checkPath);
   }
   if (!isDirectory(attr)) throw new FsError('ENOENT');
   if (!path.directory) return withSlash(encodeName(name), request);
+  const checkLink = async (): Promise<void> => {
+    await stillAllowed();
+    await checkPath();
+  };
   if (!flagOf(query['zip'], 'zip')) {
-    return await listingPage(inside, request, { link, names: path.names, attr });
+    return whileReadable(await listingPage(inside, request, { link, names: path.names, attr }), checkLink);
   }
   await requireAccess(inside.tree, attr.ino, R_OK | X_OK, signal);
   if (request.method === 'HEAD') return { status: 200, headers: { 'content-type': 'application/zip' } };
-  return whileReadable(await archiveTree(inside, { ...request, rest, search: '' }), async () => {
-    await stillAllowed();
-    await checkPath();
-  });
+  return whileReadable(await archiveTree(inside, { ...request, rest, search: '' }), checkLink);
 }
 
 /**
@@ -147,8 +154,7 @@ async function requireReadable(
     throw hasCode('EACCES')(thrown) ? ended() : thrown;
   });
   if (state.link === undefined || (await targetOf(tree, state, signal)) !== undefined) return;
-  const attr = await tree.meta.getattr(state.link.ino as Ino, signal).catch(unless('ESTALE', 'ENOENT'));
-  if (attr !== undefined && attr.nlink > 0) throw ended();
+  if (!(await isGone(tree, state.link.ino, signal))) throw ended();
 }
 
 /** The entries of a listing have relative addresses, which need the slash. */
@@ -157,42 +163,13 @@ const withSlash = (name: string, { query }: HttpRequest): HttpReply => ({
   headers: { location: `./${name}/${query['zip'] === undefined ? '' : '?zip'}` },
 });
 
-/**
- * The inode of a link. Undefined if it was deleted, or if its maker cannot reach it from her root
- * directory. `tree` is hers.
- */
-async function targetOf(
-  tree: Tree,
-  { link, subtree }: LinkState,
-  signal: AbortSignal,
-): Promise<Attr | undefined> {
-  const { meta } = tree;
-  const attrOf = (ino: SharedLink['ino']): Promise<Attr | undefined> =>
-    meta.getattr(ino as Ino, signal).catch(unless('ESTALE', 'ENOENT'));
-  const attr = link && (await attrOf(link.ino));
-  if (attr === undefined || attr.nlink === 0) return undefined;
-  const rights = rightsOfTree(tree, signal);
-  if (subtree === undefined && rights === undefined) return attr;
-  /** 0 for a directory that is gone, or that she may not search. */
-  const parentOf = async (ino: number): Promise<number> => {
-    const directory = await attrOf(ino);
-    return directory === undefined || (await rights?.permits(directory, X_OK)) === false
-      ? 0
-      : directory.parent;
-  };
-  const root = subtree?.ino ?? clientRoot(meta);
-  if ((await parentOf(root)) === 0) return undefined;
-  const parents = new Map<number, number>();
-  for (;;) {
-    const inside = isInside(attr, root, parents);
-    if (typeof inside === 'boolean') return inside ? attr : undefined;
-    parents.set(inside.unknown, await parentOf(inside.unknown));
-  }
-}
-
-function contentHeaders({ query }: HttpRequest, name: Uint8Array): Record<string, string> {
+function contentHeaders(
+  { query }: HttpRequest,
+  name: Uint8Array,
+  attachment: typeof disposition,
+): Record<string, string> {
   const type = typeOf(name);
   const isShown = SHOWN.test(type) && !flagOf(query['download'], 'download');
-  if (!isShown) return { 'content-type': type, 'content-disposition': disposition(name) };
+  if (!isShown) return { 'content-type': type, 'content-disposition': attachment(name) };
   return { 'content-type': type, ...(/^(audio|video)\//.test(type) && MEDIA_HEADERS) };
 }

@@ -22,8 +22,13 @@ import { ask, messageOf } from './requests.js';
 
 /**
  * `url` is null if another token of this person has made the link.
- * @typedef {{ id: string, url: string | null, path: string, type: string, expiresAt: string }} Link
+ * @typedef {{ id: string, url: string | null, path: string, type: string, expiresAt: string, problem: 'lost' | 'unreadable' | null }} Link
  */
+
+const PROBLEMS = {
+  lost: 'This link no longer works. What it showed was deleted, or replaced by something else.',
+  unreadable: 'This link does not work at present, because you cannot read what it shows.',
+};
 
 const nameOf = (/** @type {Link} */ { path }) => nameIn(path) || 'All files';
 
@@ -48,6 +53,7 @@ async function copy(field) {
  * @param {HTMLElement} said gets the outcome
  */
 function addressOf(link, said) {
+  if (link.problem !== null) return remark(PROBLEMS[link.problem]);
   if (link.url === null) return remark('Made with another of your tokens');
   const name = nameOf(link);
   const value = `${location.origin}${link.url}`;
@@ -69,7 +75,7 @@ export function share({ path, name, type }) {
   const dialog = byId('sharing', HTMLDialogElement);
   const what = type === 'directory' ? 'this folder and all that is put into it' : 'this file';
   byId('sharing-title').textContent = visible(`Share “${name}”`);
-  const end = type === 'directory' ? '' : ' The link ends if the file is replaced, as by an upload.';
+  const end = type === 'directory' ? '' : ' The link also shows each later version that you save.';
   byId('sharing-text').textContent = `Everybody who has the link can read ${what}, without a login.${end}`;
   byId('sharing-link').replaceChildren();
   said.textContent = '';

@@ -2,7 +2,7 @@ import { FsError } from '../../../base/errno.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { readClientsAmong } from '../../../core/namespace/client-shelves.ts';
 import { credentialsOf, generationOf } from '../../../core/namespace/credentials.ts';
-import { openLinks, readLinks } from '../../../core/namespace/links.ts';
+import { LINKS_PER_MAKER_MAX, openLinks, readLinks } from '../../../core/namespace/links.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
@@ -31,35 +31,37 @@ export async function manageLinks(
   await replica.readBarrier();
   const now = clusterTime(timers);
   const nowSec = now.sec;
-  const list = async (id?: string): Promise<Found> => {
-    const { links, gone } = await find(replica.state, nowSec, accepted, { id, maker: login?.name });
+  const list = async (id?: string): Promise<Found & { readonly dead: string[] }> => {
+    const found = await find(replica.state, nowSec, accepted, { id, maker: login?.name });
     // Only an administrator sees dead links.
-    if (login === undefined && ask === undefined) return { links, gone };
-    const dead = links.flatMap(({ link, isDead }) => (isDead === true && link?.id) || []);
-    return { links: links.filter(({ isDead }) => isDead !== true), gone: [...gone, ...dead] };
+    if (login === undefined && ask === undefined) return { ...found, dead: [] };
+    const isAlive = ({ isDead }: LinkState): boolean => isDead !== true;
+    const dead = idsOf([...found.links, ...found.lost].filter((state) => !isAlive(state)));
+    return { links: found.links.filter(isAlive), lost: found.lost.filter(isAlive), dead };
   };
   if (ask?.$case === 'add') {
     if (login === undefined) throw new FsError('EINVAL', 'a link needs a maker');
     const { lifeSec, ...target } = ask.value;
     const { name: maker, keyId } = login;
     const add = { ...target, maker, keyId, createdSec: nowSec, expiresSec: nowSec + lifeSec };
-    // Links to deleted files are not listed, so they must not count against the maker.
-    const { gone: revoke } = await list();
+    // A lost link stays for its maker to see, until she needs its room.
+    const { links, lost, dead } = await list();
+    const isFull = links.length + lost.length >= LINKS_PER_MAKER_MAX;
+    const revoke = [...dead, ...(isFull ? idsOf(lost).slice(0, 1) : [])];
     await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke, add } });
   } else if (ask?.$case === 'revoke') {
-    const { links, gone } = await list(ask.value);
-    if (links.length + gone.length === 0) throw new FsError('ENOENT', 'there is no such link');
+    const { links, lost, dead } = await list(ask.value);
+    if (links.length + lost.length + dead.length === 0) throw new FsError('ENOENT', 'there is no such link');
     await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke: [ask.value] } });
   }
   const only = ask?.$case === 'add' ? ask.value.id : ask?.value;
-  return { links: (await list(only)).links, nowMs: msOfInstant(now) };
+  const { links, lost } = await list(only);
+  return { links, lost, nowMs: msOfInstant(now) };
 }
 
-interface Found {
-  readonly links: LinkState[];
-  /** The ids of the links whose file was deleted. */
-  readonly gone: string[];
-}
+type Found = Pick<Links, 'links' | 'lost'>;
+
+const idsOf = (states: readonly LinkState[]): string[] => states.flatMap(({ link }) => link?.id ?? []);
 
 /** A link ends with the token that has made it. */
 const hasDeadToken = ({ keyId }: SharedLink, maker: ClientRights, accepted: readonly string[]): boolean =>
@@ -87,14 +89,13 @@ async function find(
     places.map(({ ino, path }) => ({ root: ino, path })),
   );
   const subtrees = new Map(placed.map(({ root: ino, path }) => [ino, { ino, path }]));
+  const states = open.map(({ link, maker }) => ({
+    link,
+    subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
+    isDead: hasDeadToken(link, maker, accepted) || undefined,
+  }));
   return {
-    links: open
-      .filter(({ link }) => living.has(link.ino))
-      .map(({ link, maker }) => ({
-        link,
-        subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
-        isDead: hasDeadToken(link, maker, accepted) || undefined,
-      })),
-    gone: open.filter(({ link }) => !living.has(link.ino)).map(({ link }) => link.id),
+    links: states.filter(({ link }) => living.has(link.ino)),
+    lost: states.filter(({ link }) => !living.has(link.ino)),
   };
 }
