@@ -30,8 +30,12 @@ const common = {
   plugins: [usedCodecsOnly],
 };
 
-// Few processes need the AWS SDK or mail, and each start reads the whole program.
-const APART = { 'aws-sdk': 'src/io/objects/aws-sdk.ts', 'send-mail': 'src/io/notify/send-mail.ts' };
+// Few processes need the AWS SDK, mail or ZIP, and each start reads the whole program.
+const APART = {
+  'aws-sdk': 'src/io/objects/aws-sdk.ts',
+  'send-mail': 'src/io/notify/send-mail.ts',
+  'zip-writer': 'src/protocols/http/zip-writer.ts',
+};
 const largeModulesApart = {
   name: 'large-modules-apart',
   setup: ({ onResolve }) => {

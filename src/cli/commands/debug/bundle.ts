@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { makeZip } from 'client-zip';
 import { ringfsMountOf } from '../../../../mount/local-mounts.ts';
+import { S_IFREG } from '../../../base/posix.ts';
 import { Redactor } from './redactor.ts';
 
 /** Of each file, only the end is taken. */
@@ -93,12 +93,14 @@ export class Bundle {
   }
 
   /** A ZIP file that has everything below `folder`. */
-  zip(folder: string): AsyncIterable<Uint8Array> {
+  async *zip(folder: string): AsyncGenerator<Uint8Array, void> {
+    const { zipOf } = await import('../../../protocols/http/zip-writer.ts');
     const files = this.names.map((name) => ({
-      name: `${folder}/${name}`,
-      input: this.#contents.get(name)?.() ?? '',
-      mode: 0o600,
+      name: Buffer.from(`${folder}/${name}`),
+      content: Buffer.from(this.#contents.get(name)?.() ?? ''),
+      mode: S_IFREG | 0o600,
+      modified: new Date(),
     }));
-    return makeZip(files);
+    yield* zipOf(files);
   }
 }

@@ -1,9 +1,9 @@
-import { makeZip } from 'client-zip';
-import { concatBytes } from '../../../base/bytes.ts';
+import { concatBytes, toBinary } from '../../../base/bytes.ts';
 import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
+import { S_IFDIR, S_IFREG } from '../../../base/posix.ts';
 import { modeWithoutListAt } from '../../../client/files/access-list.ts';
 import { type FileInfo, infoOf, nameTest, textOf } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
@@ -14,6 +14,7 @@ import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
 import { R_OK, X_OK } from '../../../core/access/permission.ts';
+import { namesBelow } from '../../../core/namespace/paths/names.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import { describeInfo } from '../describe.ts';
@@ -21,6 +22,7 @@ import { GatewayError } from '../errors.ts';
 import { GATEWAY_DENIED_PATHS_MAX, GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
 import { encodePath, parsePath } from '../path.ts';
 import { disposition, numberOf, streamed } from '../replies.ts';
+import type { ZipMember } from '../zip-writer.ts';
 
 const SLASH = Uint8Array.of(0x2f);
 const encoder = new TextEncoder();
@@ -91,27 +93,28 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
     'content-disposition': disposition(concatBytes(title)),
   };
   const members = new Archive(context, bytesOfNames(names), signal).members(
-    asked.length === 0 ? [[]] : asked,
+    asked.length === 0 ? [[]] : outermost(asked),
   );
-  return streamed(await context.place('downloads', signal), headers, zipped(members));
+  const { zipOf } = await import('../zip-writer.ts');
+  return streamed(await context.place('downloads', signal), headers, zipOf(members));
 }
 
-/** client-zip begins to read at once, and does not always end `members`. They have an open file. */
-async function* zipped(members: AsyncGenerator<Member, void>): AsyncGenerator<Uint8Array, void> {
-  try {
-    yield* makeZip(members);
-  } finally {
-    await members.return();
-  }
-}
+/** Each entry is in an archive once, also if it is asked for twice or with its directory. */
+const outermost = (paths: readonly (readonly Uint8Array[])[]): typeof paths =>
+  paths.filter((path, index) =>
+    paths.every(
+      (top, at) => namesBelow(top, path) === undefined || (top.length === path.length && at >= index),
+    ),
+  );
 
-/** A file or a directory of a ZIP file, as client-zip takes it. */
-type Member = Parameters<typeof makeZip>[0] extends AsyncIterable<infer M> | Iterable<unknown> ? M : never;
-
-/** ZIP has the years 1980 to 2107, in local time. client-zip would wrap others round. */
-function zipTime(time: Date): Date {
-  if (time.getFullYear() < 1980) return new Date(1980, 0, 1);
-  return time.getFullYear() > 2107 ? new Date(2107, 11, 31) : time;
+/**
+ * Whether a symbolic link at `path` names a place inside the tree. A shared link must not tell the
+ * names of others. After a name, `..` could lead anywhere, since that name may be a link too.
+ */
+function pointsInside(path: Uint8Array, target: Uint8Array): boolean {
+  const [, up = '', down] = /^((?:\.\.?(?:\/+|$))*)(?!\/)(.*)$/s.exec(toBinary(target)) ?? [];
+  const levels = up.split('/').filter((name) => name === '..').length;
+  return down?.split('/').includes('..') === false && levels < splitNames(path).length;
 }
 
 /** Whether a listed file has no name any more. One that was moved must not be left out silently. */
@@ -138,7 +141,7 @@ class Archive {
     this.#signal = signal;
   }
 
-  async *members(asked: readonly (readonly Uint8Array[])[]): AsyncGenerator<Member, void> {
+  async *members(asked: readonly (readonly Uint8Array[])[]): AsyncGenerator<ZipMember, void> {
     const [files, signal] = [this.#files, this.#signal];
     const onDenied = (path: Uint8Array): void => this.#lacking.add(concatBytes([this.#nameOf(path), SLASH]));
     for (const names of asked) {
@@ -155,7 +158,7 @@ class Archive {
       }
     }
     const note = this.#lacking.note();
-    if (note !== undefined) yield { ...note, lastModified: dateOf(this.#tree.meta.now()) };
+    if (note !== undefined) yield { ...note, mode: S_IFREG | 0o644, modified: dateOf(this.#tree.meta.now()) };
   }
 
   #nameOf(path: Uint8Array): Uint8Array {
@@ -167,23 +170,23 @@ class Archive {
     return 0o777 & (mode ?? info.mode & 0o700);
   }
 
-  async *#member(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
+  async *#member(path: Uint8Array, info: FileInfo): AsyncGenerator<ZipMember, void> {
     const [tree, signal] = [this.#tree, this.#signal];
     const name = this.#nameOf(path);
     this.#lacking.avoid(name);
     if (info.type === 'directory') {
       // Its owner must be able to unpack the entries.
-      const mode = (await this.#modeOf(path, info)) | 0o700;
-      yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified), mode };
+      const mode = S_IFDIR | (await this.#modeOf(path, info)) | 0o700;
+      yield { name: concatBytes([name, SLASH]), modified: info.modified, mode };
     }
-    // A shared link shows no symbolic link.
-    if (info.type === 'symlink' && tree.followLinks !== false) {
+    if (info.type === 'symlink') {
       const attr = await tree.meta.getattr(info.ino as Ino, signal).catch(unless('ESTALE'));
-      const lastModified = zipTime(info.modified);
-      if (attr !== undefined) yield { name, lastModified, mode: attr.mode, input: attr.symlinkTarget };
+      if (attr !== undefined && (tree.followLinks !== false || pointsInside(path, attr.symlinkTarget))) {
+        yield { name, modified: info.modified, mode: attr.mode, content: attr.symlinkTarget };
+      }
     }
     if (info.type !== 'file') return;
-    // client-zip asks for the next member when it has read this one.
+    // The next member is taken when this one is read.
     await using file = await this.#files
       .open(path, { signal })
       .catch(async (thrown: unknown): Promise<undefined> => {
@@ -194,8 +197,8 @@ class Archive {
     if (file === undefined) return;
     const held = infoOf(await file.hold());
     const { size, modified } = held;
-    const mode = await this.#modeOf(path, held);
-    yield { name, lastModified: zipTime(modified), mode, size, input: file.stream(0, size) };
+    const mode = S_IFREG | (await this.#modeOf(path, held));
+    yield { name, modified, mode, content: { size, pieces: file.stream(0, size) } };
   }
 }
 
@@ -218,7 +221,7 @@ class LackingPaths {
   }
 
   /** The member that lists the paths. Undefined if nothing is lacking. */
-  note(): { readonly name: string; readonly input: string } | undefined {
+  note(): Pick<ZipMember, 'name' | 'content'> | undefined {
     if (this.#count === 0) return undefined;
     let name = `${NOTE}.txt`;
     for (let number = 2; this.#taken.has(name); number++) name = `${NOTE}-${number}.txt`;
@@ -229,6 +232,6 @@ class LackingPaths {
       ...this.#paths,
       ...(more === 0 ? [] : [`and ${more} more`]),
     ];
-    return { name, input: `${lines.join('\n')}\n` };
+    return { name: encoder.encode(name), content: encoder.encode(`${lines.join('\n')}\n`) };
   }
 }

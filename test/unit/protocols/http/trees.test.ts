@@ -82,23 +82,26 @@ describe('GET /v1/archive', () => {
     assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
   });
 
-  it('has a symbolic link as a link, but not for a shared link', async () => {
+  it('has a symbolic link as a link, and for a shared link only if it points inside', async () => {
     await fixture.put('linked/file?parents', 'x');
     const { vfs, meta } = fixture.own;
     const directory = (await meta.lookup(ROOT_INO, bytes('linked')))!.ino as Ino;
-    await vfs.symlink(ROOT, directory, bytes('latest'), bytes('../elsewhere'));
+    const targets = { inside: './sub/x', latest: '../elsewhere', rooted: '/file', round: 'inside/../..' };
+    for (const [name, to] of Object.entries(targets))
+      await vfs.symlink(ROOT, directory, bytes(name), bytes(to));
     const list = `import io, sys, zipfile
 z = zipfile.ZipFile(io.BytesIO(sys.stdin.buffer.read()))
 print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist()))`;
     const members = (input: Buffer) => execFileSync('python3', ['-c', list], { input }).toString().trim();
     const file = "('file', False, b'x')";
+    const links = Object.entries(targets).map(([name, to]) => `('${name}', True, b'${to}')`);
     const { body } = await fixture.ask('/v1/archive/linked');
-    assert.equal(members(body), `${file} ('latest', True, b'../elsewhere')`);
+    assert.equal(members(body), [file, ...links].join(' '));
     const { context } = fixture.gateway;
     const request = { rest: '', search: '', signal: new AbortController().signal } as HttpRequest;
     const shared = await archiveTree(context.ofLink(directory, []), request);
     const stream = shared.body as HttpStream;
-    assert.equal(members(await buffer(stream).finally(() => stream.close())), file);
+    assert.equal(members(await buffer(stream).finally(() => stream.close())), `${file} ${links[0]}`);
   });
 
   it('closes its file if the client disconnects', async () => {
@@ -178,6 +181,11 @@ for i in zipfile.ZipFile(io.BytesIO(sys.stdin.buffer.read())).infolist():
       // The date of the first local header has the year in its upper seven bits.
       assert.equal(1980 + (body.readUInt16LE(12) >> 9), expected);
     }
+  });
+
+  it('has an entry once, however often it is chosen', async () => {
+    const read = await unpacked('docs?path=old/caf%25C3%25A9&path=old&path=old');
+    assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
   });
 
   it('gives only the chosen entries', async () => {
