@@ -45,14 +45,17 @@ export interface TreeSaverComponents {
 const isGap = hasCode('ESTALE', 'ENODATA');
 const isDenial = hasCode('EACCES');
 
-function add(sums: BackupSums, { files, directories, bytes }: BackupSums): void {
+function add(sums: BackupSums, { files, directories, bytes, holeBytes }: BackupSums): void {
   sums.files += files;
   sums.directories += directories;
   sums.bytes += bytes;
+  if (holeBytes) sums.holeBytes = (sums.holeBytes ?? 0) + holeBytes;
 }
 
 const sumsOf = ({ sums, attr }: BackupEntry): BackupSums =>
-  sums ?? { files: 1, directories: 0, bytes: attr!.size };
+  sums ?? { files: 1, directories: 0, bytes: attr!.size, holeBytes: holesOf(attr!) };
+
+const holesOf = (attr: Attr): number => (isRegular(attr) ? Math.max(0, attr.size - attr.allocatedBytes) : 0);
 
 /**
  * Turns a tree into pages. It does not enter a directory that is the same as in the last backup.

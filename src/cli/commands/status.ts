@@ -89,8 +89,11 @@ function contentNotes(servers: readonly ServerReport[]): string[] {
 }
 
 /** Only the uppermost directory. The JSON has the others. */
-function backupNotes({ lastBackups = [] }: ServerReport): string[] {
-  return lastBackups
+function backupNotes({ lastBackups, backups }: ServerReport): string[] {
+  if (lastBackups?.length === 0 && (backups?.schedules.length ?? 0) === 0) {
+    return ['no backup is known; let the cluster make them with: ringfs backup schedule PLACE'];
+  }
+  return (lastBackups ?? [])
     .slice(0, 1)
     .map(({ path, timeMs }) => `the last backup of ${path} is as of ${utcText(instantOfMs(timeMs))}`);
 }

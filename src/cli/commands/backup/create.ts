@@ -177,8 +177,9 @@ async function createAndPrune(
 
 /** The backup is good even if this fails. */
 export async function tellCluster({ meta }: TreeClient, backup: Backup, signal: AbortSignal): Promise<void> {
-  const { path, sums: { files = 0, bytes = 0 } = {} } = backup;
-  await meta.versions.noteBackup({ path, timeMs: timeOf(backup), files, bytes }, signal).catch((error) => {
+  const { path, sums: { files = 0, bytes = 0, holeBytes = 0 } = {} } = backup;
+  const noted = { path, timeMs: timeOf(backup), files, bytes: bytes - holeBytes };
+  await meta.versions.noteBackup(noted, signal).catch((error) => {
     warn(printable(`ringfs status may not show this backup: ${asFsError(error).message}`));
   });
 }

@@ -74,7 +74,8 @@ class ClusterRestore implements Restorer {
     if (settings !== undefined) say(`It has ${settingsText(settings)}.`);
     else warn('this backup has only files, because an earlier release or the key of a client has made it');
     if (key !== undefined && settings !== undefined) warnOfOtherKeys(key, settings);
-    warnOfSpace(jsonOf(backup).bytes, server.data);
+    const { bytes, holeBytes = 0 } = jsonOf(backup);
+    warnOfSpace(bytes - holeBytes, server.data);
     if (key === undefined && settings !== undefined) await acceptNewKey(flags);
     const { name, replicas = REPLICAS_DEFAULT } = settings?.cluster ?? {};
     return {

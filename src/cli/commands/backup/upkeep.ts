@@ -35,12 +35,12 @@ export const runList = (typed: string, flags: PlaceFlags): Promise<void> =>
     await markerOf(place.store);
     const { backups, unreadable } = await manifestsOf(place);
     const all = backups.map(jsonOf);
-    const rows = all.map(({ name, time, path, files, omittedFiles, bytes }) => [
+    const rows = all.map(({ name, time, path, files, omittedFiles, bytes, holeBytes = 0 }) => [
       name,
       whenText(time),
       printable(path),
       omittedFiles === 0 ? files : `${files}, lacks ${omittedFiles}`,
-      formatBytes(bytes),
+      formatBytes(bytes - holeBytes),
     ]);
     if (flags.json === true) printJson(all);
     else if (all.length === 0) printLines(['no backup is finished']);

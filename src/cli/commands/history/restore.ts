@@ -117,8 +117,13 @@ export async function copying<T>(work: (options: CopyingOptions) => Promise<T>):
   return await untilSignal(reason, (signal) => work({ signal, onProgress }));
 }
 
-export const sumsText = ({ files, directories, bytes }: RestoreSums): string =>
-  `${numbered(files, 'file')}, ${numbered(directories, 'directory', 'directories')}, ${formatBytes(bytes)}`;
+export const sumsText = ({
+  files,
+  directories,
+  bytes,
+  holeBytes = 0,
+}: RestoreSums & { readonly holeBytes?: number | undefined }): string =>
+  `${numbered(files, 'file')}, ${numbered(directories, 'directory', 'directories')}, ${formatBytes(bytes - holeBytes)}${holeBytes === 0 ? '' : ' without holes'}`;
 
 const asOf = ({ time, at }: Restored): string => `as of ${whenText(time)} (${at})`;
 

@@ -58,7 +58,10 @@ export interface BackupSums {
   /** all names that are no directories */
   files: number;
   directories: number;
+  /** the sizes of the files, with their holes */
   bytes: number;
+  /** the part of `bytes` that is known to be holes; absent if 0 */
+  holeBytes?: number | undefined;
 }
 
 /** A part of what an inode has. It is stored as a block. */
@@ -384,7 +387,7 @@ export const BackupManifest: MessageFns<BackupManifest> = {
 };
 
 function createBaseBackupSums(): BackupSums {
-  return { files: 0, directories: 0, bytes: 0 };
+  return { files: 0, directories: 0, bytes: 0, holeBytes: undefined };
 }
 
 export const BackupSums: MessageFns<BackupSums> = {
@@ -397,6 +400,9 @@ export const BackupSums: MessageFns<BackupSums> = {
     }
     if (message.bytes !== 0) {
       writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.holeBytes !== undefined) {
+      writer.uint32(32).uint64(message.holeBytes);
     }
     return writer;
   },
@@ -436,6 +442,14 @@ export const BackupSums: MessageFns<BackupSums> = {
             }
 
             message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.holeBytes = longToNumber(reader.uint64());
             continue;
           }
         }

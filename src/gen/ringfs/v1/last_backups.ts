@@ -14,6 +14,7 @@ export interface LastBackup {
   /** Unix time of the moment that it has saved */
   timeMs: number;
   files: number;
+  /** without holes; RingFS 0.4.0 counts them */
   bytes: number;
 }
 
