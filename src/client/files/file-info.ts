@@ -30,12 +30,28 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Names and link targets are bytes. As text, invalid UTF-8 becomes U+FFFD. */
 export const textOf = (name: Uint8Array): string => utf8.decode(name);
 
-/**
- * Tests whether a name contains `text`. Upper and lower case are the same. So are the two Unicode
- * forms of a letter with an accent.
- */
+/** The accents of Latin, Greek and Cyrillic letters. The marks of other scripts are no accents. */
+const ACCENTS = /[\u0300-\u036f]/g;
+/** Letters that Unicode does not split into a plain letter and an accent. */
+const PLAIN_LETTERS: Readonly<Record<string, string>> = {
+  ß: 'ss',
+  æ: 'ae',
+  œ: 'oe',
+  ø: 'o',
+  ł: 'l',
+  đ: 'd',
+  ı: 'i',
+};
+
+/** Tests whether a name contains `text`. Case and accents do not matter. */
 export function nameTest(text: string): (file: { readonly name: string }) => boolean {
-  const plain = (name: string): string => name.normalize('NFC').toLowerCase();
+  const plain = (name: string): string =>
+    name
+      .toLowerCase()
+      .normalize('NFD')
+      .replace(ACCENTS, '')
+      .normalize('NFC')
+      .replace(/\P{ASCII}/gu, (letter) => PLAIN_LETTERS[letter] ?? letter);
   const wanted = plain(text);
   return ({ name }) => plain(name).includes(wanted);
 }

@@ -93,13 +93,16 @@ export function historyLines(
     const lost = deleted.map((each) => [
       ...cellsOf(each),
       `${each.event} ${each.name}${each.type === 'directory' ? '/' : ''}`,
-      each.at === undefined
-        ? 'not kept'
-        : `ringfs undelete ${quoted(`${typed.replace(/\/+$/, '')}/${each.name}`)}`,
+      wayBack(each, `${typed.replace(/\/+$/, '')}/${each.name}`),
     ]);
     lines.push('', ...plainTable(['when', 'who', 'size', 'gone from it', 'to get it back'], lost));
   }
   return lines.map((line) => line.trimEnd());
+}
+
+function wayBack({ event, at }: DeletedFile, path: string): string {
+  if (event === 'moved') return 'not deleted: it has got another name or place';
+  return at === undefined ? 'not kept' : `ringfs undelete ${quoted(path)}`;
 }
 
 function cellsOf(version: FileVersion): string[] {

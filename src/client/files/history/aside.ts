@@ -1,4 +1,4 @@
-import { concatBytes } from '../../../base/bytes.ts';
+import { concatBytes, toBinary } from '../../../base/bytes.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { utcText } from '../../../base/instant.ts';
@@ -10,16 +10,25 @@ import { attrIn, type Names, presentOf } from './past.ts';
 
 /** Finds the place for the file or tree that a restore replaces. */
 
-/** `NAME.replaced-TIME`, with a number if that is taken. */
+/** Such as `.txt` and `.tar.gz`, behind at least one other character. */
+const EXTENSION = /(?<=.)(?:\.tar)?\.[A-Za-z0-9]{1,12}$/s;
+
+/**
+ * `NAME.replaced-TIME`, with a number if that is taken. With `keepExtension`, the extension of the
+ * name moves to the end.
+ */
 export async function asideName(
   { present }: { readonly present: Pick<HistoryComponents['present'], 'now' | 'lookup'> },
   { parent, name }: Entry,
   signal: AbortSignal | undefined,
+  keepExtension = false,
 ): Promise<Uint8Array> {
+  const extension = (keepExtension && EXTENSION.exec(toBinary(name))?.[0]) || '';
+  const stem = name.subarray(0, name.length - extension.length);
   const time = utcText(present.now()).replaceAll(':', '.');
   for (let count = 1; ; count++) {
-    const suffix = new TextEncoder().encode(`.replaced-${time}${count === 1 ? '' : `-${count}`}`);
-    const aside = concatBytes([wholeCharacters(name, NAME_BYTES_MAX - suffix.length), suffix]);
+    const suffix = new TextEncoder().encode(`.replaced-${time}${count === 1 ? '' : `-${count}`}${extension}`);
+    const aside = concatBytes([wholeCharacters(stem, NAME_BYTES_MAX - suffix.length), suffix]);
     if ((await present.lookup(parent, aside, signal)) === undefined) return aside;
   }
 }

@@ -3,7 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { dateOf, roundedUp } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
-import { fileType, isDirectory } from '../../../base/posix.ts';
+import { fileType, isDirectory, isRegular } from '../../../base/posix.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -56,6 +56,8 @@ export interface GapOptions {
 export interface ReplaceOptions {
   /** An existing target gets another name, in the commit in which the copy takes its place. */
   readonly replace?: boolean | undefined;
+  /** That name of a file ends with its extension: `report.replaced-TIME.txt`. */
+  readonly keepExtension?: boolean | undefined;
   /** The copy may exceed the quotas of the replaced tree. No directory stays in its place then. */
   readonly lenient?: boolean | undefined;
 }
@@ -309,7 +311,8 @@ export class Restoring {
     if (entry !== undefined && attr === undefined) return entry;
     if (this.#options.replace !== true) throw new FsError('EEXIST', 'it exists', { path });
     if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be replaced', { path });
-    return { ...entry, aside: await asideName(this.#c, entry, this.#signal) };
+    const keepExtension = this.#options.keepExtension === true && attr !== undefined && isRegular(attr);
+    return { ...entry, aside: await asideName(this.#c, entry, this.#signal, keepExtension) };
   }
 
   /** Undefined if the directory of the path exists, or if the past lacks a missing one. */

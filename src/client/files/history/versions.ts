@@ -2,6 +2,7 @@ import { unless } from '../../../base/errno.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
+import { isStagingName } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { Fate, type PathEvent } from '../../../gen/ringfs/v1/versions.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
@@ -69,6 +70,7 @@ export async function* deletedIn(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<DeletedFile, void> {
   for await (const event of versions.deleted(names, signal)) {
+    if (isStagingName(event.name)) continue;
     const path = bytesOfNames([...names, event.name]);
     yield { ...versionOf(event), name: textOf(event.name), path, pathText: textOf(path) };
   }

@@ -92,6 +92,7 @@ export async function restorePath(context: GatewayContext, request: HttpRequest)
     at,
     to: to && bytesOfNames(to),
     replace: flagOf(query['replace'], 'replace'),
+    keepExtension: flagOf(query['keepExtension'], 'keepExtension'),
     skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
     signal,
   };
