@@ -12,7 +12,7 @@ import { newOwner } from '../new-owner.ts';
 import { parsePath } from '../path.ts';
 import { uploadOf } from '../places.ts';
 import { empty, flagOf, numberOf } from '../replies.ts';
-import { checkId, dropUpload, joinParts } from './uploads.ts';
+import { checkId, dropUpload, joinParts, returnParts } from './uploads.ts';
 
 /** PUT /v1/files/PATH: the content is the body, or the parts of the upload that `upload` names. */
 export async function putFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
@@ -33,7 +33,8 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
     check: isConditional(headers) ? (old) => checkFile(headers, old) : undefined,
     ...finishing,
     signal,
-  }).catch((thrown: unknown) => {
+  }).catch(async (thrown: unknown) => {
+    if (query['upload'] !== undefined) await returnParts(context, query['upload']).catch(() => undefined);
     throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
   });
   // The file is complete. If its parts cannot be removed now, they are removed after a week.

@@ -47,15 +47,60 @@ export async function joinParts(
     throw new GatewayError('TOO_LARGE', `the upload has more than ${UPLOAD_PARTS_MAX} parts`);
   }
   if (parts[0]?.offset !== 0) throw new GatewayError('INCOMPLETE', 'the upload has no part at 0');
+  const joined = [];
   let end = 0;
-  for (const { offset, attr } of parts) {
-    if (offset !== end) break;
-    // With the checks, in case a mount has moved a foreign file among the parts.
-    await copyRange({ ...work, tree: context.tree }, attr, { start: 0, end: attr.size }, { file, offset });
-    end += attr.size;
+  for (const part of parts) {
+    if (part.offset !== end) break;
+    joined.push(part);
+    end += part.attr.size;
   }
   if (end !== size) {
     throw new GatewayError('INCOMPLETE', `the upload has no part at ${end}, and the file has ${size} bytes`);
+  }
+  await relieveQuota(context, work, joined, signal);
+  for (const { offset, attr } of joined) {
+    // With the checks, in case a mount has moved a foreign file among the parts.
+    await copyRange({ ...work, tree: context.tree }, attr, { start: 0, end: attr.size }, { file, offset });
+  }
+}
+
+/**
+ * The parts and the file that is made of them both count for the quota of their owner. If that has
+ * no room for both, root gets the parts. The owner can still read them, and the directories above
+ * keep other users out. `returnParts` undoes this.
+ */
+async function relieveQuota(
+  { overview }: GatewayContext,
+  { tree, ctx }: UploadWork,
+  parts: readonly { readonly attr: Attr }[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { uid, gid } = ctx.caller;
+  const own = parts.map(({ attr }) => attr).filter((attr) => attr.uid === uid && attr.nlink === 1);
+  if (uid === 0 || own[0] === undefined || overview === undefined) return;
+  const { availableBytes } = await overview.statfs({ ino: own[0].parent, uid, gid }, signal);
+  if (own.reduce((sum, { size }) => sum + size, 0) <= availableBytes) return;
+  // A gateway whose key is not root cannot do this, and its parts stay where they count.
+  for (const { ino } of own) {
+    await tree.files
+      .setattr(ctx, ino as Ino, { uid: 0, gid: 0, mode: 0o644 })
+      .catch(unless('EPERM', 'EACCES'));
+  }
+}
+
+/** After a failed `joinParts`. An upload whose parts no longer fit into the quota is removed. */
+export async function returnParts(context: GatewayContext, id: string): Promise<void> {
+  const work = workOf(context);
+  const { uid, gid } = work.ctx.caller;
+  if (uid === 0) return;
+  try {
+    for (const { attr } of await partsOf(work, id)) {
+      if (attr.uid !== 0 || (attr.mode & 0o777) !== 0o644 || attr.nlink !== 1) continue;
+      await work.tree.files.setattr(work.ctx, attr.ino as Ino, { uid, gid, mode: 0o600 });
+    }
+  } catch (thrown) {
+    if (!hasCode('EDQUOT')(thrown)) throw thrown;
+    await dropUpload(context, id);
   }
 }
 
