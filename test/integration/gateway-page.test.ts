@@ -138,7 +138,7 @@ describe('the web page', () => {
     assert.equal(await fixture.otherReads('notes'), 'new');
     const { headers } = await fixture.ask('/v1/files/notes');
     await page.setInputFiles('#upload-files-input', file);
-    await page.locator('#transfers').waitFor({ state: 'hidden' });
+    await see('Not sent: a file of this name, size and time');
     assert.equal((await fixture.ask('/v1/files/notes')).headers.etag, headers.etag);
   });
 
@@ -304,7 +304,7 @@ describe('the web page', () => {
     );
     await page.getByRole('link', { name: 'notes.txt' }).click();
     const shown = await page.locator('#preview-content > :not(.note)').textContent();
-    assert.equal(shown, 'the file cannot be read (503)');
+    assert.equal(shown, 'The gateway cannot do this at the moment. Try again soon.');
   });
 
   it('previews pictures, texts and PDFs, and runs no script of the tree', async () => {

@@ -188,33 +188,34 @@ describe('the web page with logins', () => {
     }
   });
 
-  it('shows no file after a logout, neither on Back nor in another tab', async (t) => {
-    const url = `${base}/v1/files/diary.txt`;
-    const headers = { authorization: `Bearer ${tokens.alice}` };
-    const etag = (await fetch(url, { method: 'PUT', headers, body: 'tulip' })).headers.get('etag') ?? '';
-    t.after(() => fetch(url, { method: 'DELETE', headers }));
-    assert.equal((await fetch(url, { headers: { ...headers, 'if-none-match': etag } })).status, 304);
-    for (const route of ['files/diary.txt', 'files/', 'list/', 'archive/', 'search/?name=d']) {
-      const reply = await fetch(`${base}/v1/${route}`, { headers });
-      await reply.arrayBuffer();
-      assert.deepEqual([reply.status, reply.headers.get('cache-control')], [200, 'no-store'], route);
-    }
-    const page = await logIn(t, 'alice');
-    const other = await page.context().newPage();
-    await other.goto(base);
-    await row(other, 'entries', 'diary.txt').waitFor();
-    await page.goto(url);
-    await page.getByText('tulip').waitFor();
-    await page.goto(base);
-    await button(page, 'Log out').click();
-    for (const each of [page, other]) await each.getByLabel('Token').waitFor();
-    assert.equal(await other.locator('#entries tr').count(), 0);
-    await page.goBack();
-    await page.getByText('log in with a token').waitFor();
-    await page.goBack();
-    await page.getByLabel('Token').waitFor();
-    assert.equal(await page.locator('#entries tr').count(), 0);
-  });
+  for (const screen of SCREENS)
+    it(`shows no file after a logout, neither on Back nor in another tab, at ${screen[0]} pixels`, async (t) => {
+      const url = `${base}/v1/files/diary.txt`;
+      const headers = { authorization: `Bearer ${tokens.alice}` };
+      const etag = (await fetch(url, { method: 'PUT', headers, body: 'tulip' })).headers.get('etag') ?? '';
+      t.after(() => fetch(url, { method: 'DELETE', headers }));
+      assert.equal((await fetch(url, { headers: { ...headers, 'if-none-match': etag } })).status, 304);
+      for (const route of ['files/diary.txt', 'files/', 'list/', 'archive/', 'search/?name=d']) {
+        const reply = await fetch(`${base}/v1/${route}`, { headers });
+        await reply.arrayBuffer();
+        assert.deepEqual([reply.status, reply.headers.get('cache-control')], [200, 'no-store'], route);
+      }
+      const page = await logIn(t, 'alice', screen);
+      const other = await page.context().newPage();
+      await other.goto(base);
+      await row(other, 'entries', 'diary.txt').waitFor();
+      await page.goto(url);
+      await page.getByText('tulip').waitFor();
+      await page.goto(base);
+      await button(page, 'Log out').click();
+      for (const each of [page, other]) await each.getByLabel('Token').waitFor();
+      assert.equal(await other.locator('#entries tr').count(), 0);
+      await page.goBack();
+      await page.getByText('log in with a token').waitFor();
+      await page.goBack();
+      await page.getByLabel('Token').waitFor();
+      assert.equal(await page.locator('#entries tr').count(), 0);
+    });
 
   it('asks for a token again if Back restores it after the login has ended', async (t) => {
     const page = await logIn(t, 'alice');
@@ -301,6 +302,33 @@ describe('the web page with logins', () => {
     await page.setInputFiles('#upload-files-input', { name: 'in parts', mimeType: '', buffer });
     await page.getByText('it needs 17.0 MiB').waitFor();
     await until('the parts are gone', () => !existsSync(cluster.path('.uploads')));
+  });
+
+  it('takes an upload in parts that fills more than half of her quota', async (t) => {
+    await run('quota', 'set', '--user', `${ALICE}`, '--bytes', '22M');
+    const page = await logIn(t, 'alice');
+    const headers = { authorization: `Bearer ${tokens.alice}` };
+    const id = 'a'.repeat(32);
+    const buffer = Buffer.alloc(17 * MIB, 1);
+    await fetch(`${base}/v1/uploads/${id}/0`, { method: 'PUT', headers, body: buffer });
+    // The quota of the folder refuses this file. Its parts then count for her again, or are gone.
+    const short = await fetch(
+      `${base}/v1/files/${encodeURIComponent(ODD)}/short?upload=${id}&size=${17 * MIB}`,
+      { method: 'PUT', headers },
+    );
+    assert.equal(short.status, 507);
+    const part = statSync(cluster.path('.uploads', id, '0'.repeat(16)), { throwIfNoEntry: false });
+    assert.equal(part?.uid ?? ALICE, ALICE);
+    await fetch(`${base}/v1/uploads/${id}`, { method: 'DELETE', headers });
+    await until('her room is back', async () => {
+      const room = (await (await fetch(`${base}/v1/quota/`, { headers })).json()) as { freeBytes: number };
+      return room.freeBytes > buffer.length;
+    });
+    writeFileSync('most', buffer);
+    await page.setInputFiles('#upload-files-input', 'most');
+    await page.locator('#entries tr:has-text("most"), #transfers .noted').waitFor();
+    assert.deepEqual(await page.locator('#transfers .noted').allTextContents(), []);
+    await page.locator('#room').getByText('20.0 MiB of 22.0 MiB').waitFor();
   });
 
   it('offers a name that may only read no change and no link', async (t) => {

@@ -10,7 +10,7 @@ import type { QuotaId, QuotaPlace, QuotaStatus } from '../../gen/ringfs/v1/usage
 import { ownerNames } from '../../io/os/owner-names.ts';
 import { Quotas, type UsageList } from '../../library/quotas.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Overview } from '../../protocols/http/overview.ts';
+import type { Overview, UsageAnswer } from '../../protocols/http/overview.ts';
 import { clientJson } from './cluster-people.ts';
 import type { GatewayDesk } from './gateway-desk.ts';
 
@@ -79,7 +79,7 @@ export class ClusterOverview implements Overview {
     return { sessions, clients: rights?.map(clientJson) ?? null };
   }
 
-  async usage(directory: Uint8Array, signal: AbortSignal): Promise<object> {
+  async usage(directory: Uint8Array, signal: AbortSignal): Promise<UsageAnswer> {
     const quotas = new Quotas(this.#meta);
     const options = { limit: USAGE_ROWS_MAX, signal, flush: false };
     // One flush of the mounts serves all tables.

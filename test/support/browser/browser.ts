@@ -13,6 +13,13 @@ export const launched = (): Promise<Browser> => {
   return chromium.launch({ executablePath: process.env['CHROMIUM'] ?? found });
 };
 
+/** Saves a picture of the page if RINGFS_TEST_SHOTS names a folder. */
+export async function photograph(page: Page, name: string): Promise<void> {
+  const folder = process.env['RINGFS_TEST_SHOTS'];
+  if (folder !== undefined)
+    await page.screenshot({ path: `${folder}/${name}-${page.viewportSize()?.width}.png` });
+}
+
 /** Asserts that axe finds no fault in what the page shows, and that nothing is too wide. */
 export async function assertAccessible(page: Page, what: string): Promise<void> {
   // The policy of the page does not apply to the debugger, which runs this.

@@ -1,12 +1,13 @@
 // @ts-check
 import { me, startAccount } from './account.js';
 import { refreshClients } from './clients.js';
-import { refreshCluster, startCluster, watchHealth } from './cluster.js';
+import { refreshCluster, startCluster } from './cluster.js';
 import { byId, say } from './dom.js';
 import { showFolder, startFiles } from './files.js';
+import { watchHealth } from './health.js';
 import { showSigns } from './icons.js';
 import { showLinks, startLinks } from './links.js';
-import { showRoom } from './room.js';
+import { showRoom, startRoom } from './room.js';
 import { showUsage, startUsage } from './usage.js';
 
 const HEALTH_INTERVAL_MS = 5_000;
@@ -45,7 +46,12 @@ function show() {
   if (current === 'usage') showUsage(folder);
   if (current !== 'files') return showRoom('/');
   byId('tab-files', HTMLAnchorElement).href = named === '' && place !== '' ? location.hash : '#/';
-  return showFolder(named === '' ? folder : '/', new URLSearchParams(query).get('at') ?? undefined);
+  const parameters = new URLSearchParams(query);
+  return showFolder(
+    named === '' ? folder : '/',
+    parameters.get('at') ?? undefined,
+    parameters.has('largest'),
+  );
 }
 
 showSigns();
@@ -54,8 +60,10 @@ if (location.hash === '' && me.home !== '') history.replaceState(null, '', `#${m
 startFiles();
 startLinks();
 startUsage();
+startRoom();
 startCluster();
 addEventListener('hashchange', show);
 watchHealth();
+document.addEventListener('visibilitychange', watchHealth);
 setInterval(watchHealth, HEALTH_INTERVAL_MS);
 show();

@@ -1,8 +1,10 @@
 // @ts-check
-import { decodeText, encodeText, folderOf, make, question, say, visible } from './dom.js';
+import { byId, decodeText, encodeText, folderOf, make, question, say, visible } from './dom.js';
 import { archiveUrl, fileUrl } from './listing.js';
+import { askUntilGood, problemOfName, typedFolder } from './names.js';
 import { restore } from './past.js';
-import { ask, DENIED, messageOf } from './requests.js';
+import { ask, demand, messageOf, Refusal } from './requests.js';
+import { Silence } from './silence.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -10,34 +12,69 @@ import { ask, DENIED, messageOf } from './requests.js';
 const ADDRESS_CHARACTERS_MAX = 30_000;
 /** Folders that are suggested for a path. */
 const SUGGESTIONS_MAX = 200;
+/** Quick actions show no progress. */
+const PROGRESS_DELAY_MS = 500;
+
+const number = (/** @type {number} */ count) => count.toLocaleString('en');
+
+/** After such a failure, each further entry would wait and fail in the same way. */
+const isOutage = (/** @type {unknown} */ error) =>
+  error instanceof Silence || (error instanceof Refusal && [401, 502, 504].includes(error.status));
+
+/** The end of the newest action. Actions share the line that shows the progress. */
+let worked = Promise.resolve();
 
 /**
- * Does `work` for one entry after the other. Goes on after a failure, and shows the first one.
+ * Does `work` for one entry after the other, until the user stops it. Goes on after a failure, and
+ * names each one.
+ * @param {string} doing such as `Deleting`
  * @param {Entry[]} entries
- * @param {(entry: Entry) => Promise<unknown>} work
+ * @param {(entry: Entry, stop: AbortSignal) => Promise<unknown>} work
  * @param {() => Promise<void>} reload
  */
-async function forEach(entries, work, reload) {
-  /** @type {string[]} */
-  const failures = [];
-  for (const entry of entries) {
-    await work(entry).catch((error) => failures.push(`${entry.name}: ${messageOf(error)}`));
-  }
-  await reload();
-  const more = failures.length > 1 ? ` (and ${failures.length - 1} more)` : '';
-  if (failures[0] !== undefined) say(`${failures[0]}${more}`);
+function forEach(doing, entries, work, reload) {
+  worked = worked.then(async () => {
+    const stop = new AbortController();
+    byId('work-stop').onclick = () => stop.abort();
+    const showing = setTimeout(() => byId('work').removeAttribute('hidden'), PROGRESS_DELAY_MS);
+    /** @type {string[]} */
+    const failures = [];
+    let tried = 0;
+    for (const entry of entries) {
+      if (stop.signal.aborted) break;
+      byId('work-text').textContent = `${doing} ${number(++tried)} of ${number(entries.length)} …`;
+      await work(entry, stop.signal).catch((error) => {
+        failures.push(`“${entry.name}”: ${messageOf(error)}`);
+        if (isOutage(error)) stop.abort();
+      });
+    }
+    clearTimeout(showing);
+    byId('work').hidden = true;
+    await reload();
+    const left = entries.length - tried;
+    const rest =
+      left === 0
+        ? ''
+        : `It was stopped, and ${number(left)} of ${number(entries.length)} entries are untouched.`;
+    const failed =
+      failures.length > 1
+        ? `${doing} has failed for ${number(failures.length)} entries.`
+        : (failures[0] ?? '');
+    if (failed !== '' || rest !== '') say(`${failed} ${rest}`.trim(), failures.length > 1 ? failures : []);
+  });
+  return worked;
 }
 
 /** @param {Entry[]} entries */
 const named = (entries) =>
-  entries.length === 1 ? `“${entries[0]?.name}”` : `These ${entries.length} entries`;
+  entries.length === 1 ? `“${entries[0]?.name}”` : `These ${number(entries.length)} entries`;
 
 /**
  * @param {string} folder
  * @param {() => Promise<void>} reload
  */
 export async function makeDirectory(folder, reload) {
-  const name = await question({ title: 'New folder', confirm: 'Create', name: '' });
+  const name = await askUntilGood({ title: 'New folder', confirm: 'Create', name: '' }, problemOfName);
   if (typeof name !== 'string') return;
   try {
     await ask(`/v1/mkdir${folder}${encodeText(name)}?inherit`, { method: 'POST' });
@@ -61,9 +98,17 @@ const move = (from, to) =>
 export async function rename(entry, reload) {
   // The field shows hidden characters with their effect.
   const text = visible(entry.name) === entry.name ? '' : `The name has hidden characters: ${entry.name}`;
-  const name = await question({ title: 'Rename', text, confirm: 'Rename', name: entry.name });
+  const name = await askUntilGood(
+    { title: 'Rename', text, confirm: 'Rename', name: entry.name },
+    problemOfName,
+  );
   if (typeof name !== 'string' || name === entry.name) return;
-  await forEach([entry], ({ path }) => move(path, `${folderOf(path)}${encodeText(name)}`), reload);
+  await forEach(
+    'Renaming',
+    [entry],
+    ({ path }) => move(path, `${folderOf(path)}${encodeText(name)}`),
+    reload,
+  );
 }
 
 /**
@@ -72,14 +117,43 @@ export async function rename(entry, reload) {
  * @param {() => Promise<void>} reload
  */
 export async function moveTo(entries, folder, reload) {
-  const title = entries.length === 1 ? `Move ${named(entries)}` : `Move ${entries.length} entries`;
-  const options = await foldersNear(folder);
-  const name = decodeText(folder);
-  const wanted = await question({ title, confirm: 'Move', name, label: 'To the folder', options });
-  if (typeof wanted !== 'string') return;
-  const names = wanted.split('/').filter((each) => each !== '');
-  const to = ['', ...names.map(encodeText), ''].join('/');
-  await forEach(entries, ({ path, encoded }) => move(path, `${to}${encoded}`), reload);
+  const title = entries.length === 1 ? `Move ${named(entries)}` : `Move ${number(entries.length)} entries`;
+  // The text of a name that is no UTF-8 does not lead back to it.
+  const near = new Map([folder, ...(await foldersNear(folder))].map((path) => [decodeText(path), path]));
+  const pathOf = (/** @type {string} */ typed) => near.get(typed) ?? typedFolder(typed, folder);
+  const text =
+    'Type the name of a folder in this one, or a whole path such as /projects/2027. A whole path begins at “All files”.';
+  const options = [...near.keys()].slice(1);
+  const wanted = await askUntilGood(
+    { title, text, confirm: 'Move', name: decodeText(folder), label: 'To the folder', options },
+    (typed) => problemOfTarget(pathOf(typed), entries),
+  );
+  if (wanted === undefined) return;
+  const to = pathOf(wanted);
+  const moving = entries.filter(({ path }) => !isSame(folderOf(path), to));
+  await forEach('Moving', moving, ({ path, encoded }) => move(path, `${to}${encoded}`), reload);
+}
+
+/** The page and the gateway write the digits of an encoded byte in different cases. */
+const canonical = (/** @type {string} */ path) => path.replace(/%../g, (byte) => byte.toUpperCase());
+const isSame = (/** @type {string} */ a, /** @type {string} */ b) => canonical(a) === canonical(b);
+
+/**
+ * Why the entries cannot go to the folder `to`. Empty if they can.
+ * @param {string} to
+ * @param {Entry[]} entries
+ */
+async function problemOfTarget(to, entries) {
+  if (entries.every(({ path }) => isSame(folderOf(path), to))) return 'Choose another folder than this one.';
+  const above = entries.find(({ path }) => canonical(to).startsWith(canonical(`${path}/`)));
+  if (above !== undefined) return `“${above.name}” cannot be moved into itself.`;
+  try {
+    await ask(`/v1/stat${to}`);
+    return '';
+  } catch (error) {
+    const isAbsent = error instanceof Refusal && ['ENOENT', 'ENOTDIR'].includes(error.code);
+    return isAbsent ? `There is no folder “${decodeText(to)}”.` : messageOf(error);
+  }
 }
 
 /**
@@ -94,7 +168,7 @@ async function foldersNear(folder) {
     entries: [],
   }));
   const below = entries.filter(({ type }) => type === 'directory');
-  return [...above, ...below.map(({ encoded }) => `${folder}${encoded}/`)].map(decodeText);
+  return [...above, ...below.map(({ encoded }) => `${folder}${encoded}/`)];
 }
 
 /**
@@ -105,14 +179,15 @@ export async function remove(entries, reload) {
   const folders = entries.some(({ type }) => type === 'directory');
   const text = `${named(entries)} will be gone${folders ? ', with everything in the folders' : ''}.`;
   if (!(await question({ title: 'Delete?', text, confirm: 'Delete', danger: true }))) return;
-  const removeOne = async (/** @type {Entry} */ { path, type }) => {
+  const removeOne = async (/** @type {Entry} */ { path, type }, /** @type {AbortSignal} */ stop) => {
     // One request deletes a limited number of entries.
     for (let done = false; !done; ) {
+      if (stop.aborted) throw new Error('It was stopped, so only a part is deleted.');
       const all = type === 'directory' ? '?recursive' : '';
       done = (await ask(`/v1/files${path}${all}`, { method: 'DELETE' }))?.done ?? true;
     }
   };
-  await forEach(entries, removeOne, reload);
+  await forEach('Deleting', entries, removeOne, reload);
 }
 
 /**
@@ -123,20 +198,27 @@ export async function restoreAll(entries) {
   /** @type {string[]} */
   const done = [];
   await forEach(
+    'Restoring',
     entries,
     async (entry) => done.push(await restore(entry)),
     async () => say(''),
   );
   const restored = done.filter((text) => text !== '');
-  return restored.length > 1 ? `Restored ${restored.length} entries.` : restored.join('');
+  if (entries.length === 1) return restored.join('');
+  // Further sentences tell of replaced entries and of lost settings.
+  const remarkable = restored.filter((text) => text.includes('”. '));
+  return [`Restored ${number(restored.length)} of ${number(entries.length)} entries.`, ...remarkable].join(
+    ' ',
+  );
 }
 
 /**
  * Saves one file as it is, and anything else as a ZIP file.
  * @param {Entry[]} entries
  * @param {string} folder
+ * @param {boolean} isAll these are all entries of the folder
  */
-export async function download(entries, folder) {
+export async function download(entries, folder, isAll) {
   const [first] = entries;
   if (first === undefined) return;
   const paths = entries.map(({ path }) => `path=${encodeURIComponent(path.slice(folder.length))}`);
@@ -144,13 +226,17 @@ export async function download(entries, folder) {
   let href = archiveUrl({ path: folder, at: first.at }, ...paths);
   if (single === 'file') href = fileUrl(first, 'download');
   if (single === 'directory') href = archiveUrl(first);
+  if (href.length > ADDRESS_CHARACTERS_MAX && isAll) href = archiveUrl({ path: folder, at: first.at });
   if (href.length > ADDRESS_CHARACTERS_MAX) {
     say('These are too many entries for one download. Select fewer, or the folder that has them.');
     return;
   }
   // A browser would only report a failed download.
   const probe = single === 'file' ? href : `/v1/list${single === 'directory' ? first.path : folder}?limit=1`;
-  const answer = first.at === undefined ? await fetch(probe, { method: 'HEAD' }).catch(() => {}) : undefined;
-  if (answer?.status === 403) say(DENIED);
-  else make('a', { href, download: true }).click();
+  try {
+    if (first.at === undefined) await demand(probe, { method: 'HEAD' });
+  } catch (error) {
+    return say(messageOf(error));
+  }
+  make('a', { href, download: true }).click();
 }

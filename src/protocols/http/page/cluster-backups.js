@@ -19,15 +19,37 @@ const OLD_MS = 48 * 3_600_000;
 /** Undefined while the gateway cannot tell. @type {Backups | undefined} */
 let known;
 let askAtMs = 0;
+let isFirst = true;
 
 /** Asks again if that is due. */
 export async function watchBackups() {
   if (!me.administrator || performance.now() < askAtMs) return;
-  askAtMs = performance.now() + INTERVAL_MS;
+  askAtMs = Number.POSITIVE_INFINITY;
   known = await peek('/v1/backups');
+  askAtMs = performance.now() + INTERVAL_MS;
+  isFirst = false;
   const backups = known?.lastBackups ?? [];
   byId('backups-part').hidden = backups.length === 0;
   showRows('backups', backups.map(rowOf));
+}
+
+/**
+ * What an administrator should do about the backups.
+ * @returns {import('./cluster.js').Finding[]}
+ */
+export function backupFindings() {
+  if (!me.administrator || known?.lastBackups === null) return [];
+  const found = (
+    /** @type {string} */ what,
+    advice = 'Let the cluster make them: ringfs backup schedule PLACE',
+  ) => [{ state: /** @type {const} */ ('warning'), what, advice }];
+  if (isFirst) return found('Looking for the last backup …', '');
+  if (known === undefined) return found('The servers have not told when the last backup was made.', '');
+  const whole = known.lastBackups.find(({ path }) => path === '/');
+  if (whole === undefined) return found('No backup of all files is known.');
+  const ageMs = known.nowMs - whole.timeMs;
+  if (ageMs <= OLD_MS) return [];
+  return found(`The last backup of all files is ${spanOf(ageMs)} old.`, 'See why: ringfs backup schedules');
 }
 
 /** @param {Backup} backup */

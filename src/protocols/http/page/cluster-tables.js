@@ -12,7 +12,14 @@ import { paint } from './ring.js';
  */
 
 /** @type {Record<string, string | undefined>} */
-const MARKS = { ok: 'good', degraded: 'warn', starting: 'warn', stopping: 'warn', warning: 'warn' };
+const MARKS = {
+  ok: 'good',
+  degraded: 'warn',
+  starting: 'warn',
+  stopping: 'warn',
+  warning: 'warn',
+  unknown: 'warn',
+};
 
 /** What the cluster does about a fault, for the table that it concerns. */
 const LEAD_ACTIONS = new Map([

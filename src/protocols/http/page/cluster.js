@@ -1,13 +1,13 @@
 // @ts-check
 
-import { me } from './account.js';
 import { showCharts, startCharts } from './charts.js';
-import { backupTile, watchBackups } from './cluster-backups.js';
+import { backupFindings, backupTile, watchBackups } from './cluster-backups.js';
 import { showHistory } from './cluster-history.js';
 import { showMirror } from './cluster-mirror.js';
 import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
 import { showTiers } from './cluster-tiers.js';
 import { byId, bytes, make, note, remark, showTiles, timeOf, update } from './dom.js';
+import { showHealth } from './health.js';
 import { ask, polling } from './requests.js';
 import { drawRing } from './ring.js';
 
@@ -60,6 +60,12 @@ const POINTS_MAX = 720;
 const EVENTS_MAX = 50;
 /** @type {Finding} */
 const ALL_IS_WELL = { state: 'ok', what: 'Nothing. All is well.' };
+/** @type {Finding} */
+const NOT_KNOWN = {
+  state: 'warning',
+  what: 'The present state is not known.',
+  advice: 'If this lasts, run on a server: ringfs status',
+};
 
 /** @type {Point[]} */
 const points = [];
@@ -67,7 +73,20 @@ const points = [];
 const events = [];
 let paused = false;
 
-const view = { id: 'cluster', intervalMs: LIVE_INTERVAL_MS, isPaused: () => paused };
+/** The report whose figures are shown. @type {Report | undefined} */
+let shown;
+
+const view = {
+  id: 'cluster',
+  intervalMs: LIVE_INTERVAL_MS,
+  isPaused: () => paused,
+  stampOf: (/** @type {Activity} */ { reportAtUnixMs }) => reportAtUnixMs,
+  onOld() {
+    if (shown !== undefined) showSummary({ ...shown, health: 'unknown' });
+    showHealth('');
+    update(byId('findings'), findingItem(NOT_KNOWN));
+  },
+};
 export const refreshCluster = polling(view, askActivity, showActivity);
 
 function askActivity() {
@@ -82,11 +101,13 @@ function showActivity(activity) {
   points.splice(0, points.length - POINTS_MAX);
   events.unshift(...activity.events.reverse());
   events.splice(EVENTS_MAX);
-  const { report, reportAtUnixMs, behind, findings } = activity;
+  const { report, reportAtUnixMs, behind } = activity;
+  const findings = [...activity.findings, ...backupFindings()];
   const { servers } = report;
   const now = points.at(-1);
   if (now === undefined) return;
   byId('as-of').textContent = `As of ${timeOf(reportAtUnixMs)}`;
+  shown = report;
   showSummary(report);
   const leader = servers.find(({ id }) => id === report.leader);
   showHistory(leader?.history);
@@ -176,29 +197,6 @@ function lackingOf({ blocks, all, complete }) {
   return make('span', {}, value, remark(why));
 }
 
-/** @param {string} health */
-function showHealth(health) {
-  update(byId('health'), mark(health));
-}
-
-/**
- * Shows whether the gateway can use the cluster, and if so, the health of the cluster. A user is
- * only told if the files are out of reach.
- */
-export async function watchHealth() {
-  if (document.hidden) return;
-  try {
-    const response = await fetch('/healthz');
-    const [word = ''] = (await response.text()).trim().split(':');
-    if (response.ok && !me.seesCluster) return update(byId('health'));
-    // The login may have expired. That is no reason to ask for a token.
-    const activity = response.ok ? await fetch(`/v1/activity?after=${Number.MAX_SAFE_INTEGER}`) : undefined;
-    showHealth(activity?.ok ? (await activity.json()).report.health : word);
-  } catch {
-    showHealth('the gateway does not answer');
-  }
-}
-
 export function startCluster() {
   const pause = byId('pause');
   pause.addEventListener('click', () => {
@@ -206,7 +204,6 @@ export function startCluster() {
     pause.setAttribute('aria-pressed', String(paused));
     refreshCluster();
   });
-  document.addEventListener('visibilitychange', watchHealth);
   startCharts();
 }
 

@@ -1,5 +1,6 @@
 // @ts-check
 /** Helpers of the views. Text becomes text nodes, never HTML. */
+import { openLayer } from './layers.js';
 
 /**
  * The element of index.html with this id.
@@ -122,23 +123,28 @@ export function showCrumbs(id, folder, hashOf) {
 
 export const encodeText = (/** @type {string} */ name) =>
   encodeURIComponent(name).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
-export const decodeText = (/** @type {string} */ encoded) => {
-  try {
-    return decodeURIComponent(encoded);
-  } catch {
-    return encoded;
-  }
-};
+/** As in the names of a listing, bytes that are no UTF-8 become U+FFFD. */
+export const decodeText = (/** @type {string} */ encoded) =>
+  encoded.replace(/(?:%[0-9a-f]{2})+/gi, (run) =>
+    UTF8.decode(Uint8Array.from(run.slice(1).split('%'), (digits) => Number.parseInt(digits, 16))),
+  );
+const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** The last name of a percent-encoded path, for people. */
 export const nameIn = (/** @type {string} */ path) => decodeText(path.split('/').at(-1) ?? '');
 /** The folder of a path, with a slash at its end. */
 export const folderOf = (/** @type {string} */ path) => path.slice(0, path.lastIndexOf('/') + 1);
 
-/** @param {string} text */
-export function say(text) {
+/**
+ * Shows a failure at the top of the page. An empty text removes it.
+ * @param {string} text
+ * @param {string[]} [details] a line for each entry that has failed
+ */
+export function say(text, details = []) {
   const message = byId('message');
-  message.textContent = visible(text);
+  const list = make('ul', { tabindex: '0', 'aria-label': 'Failures' });
+  for (const line of details) list.append(make('li', {}, line));
+  update(message, visible(text), ...(details.length === 0 ? [] : [list]));
   message.hidden = text === '';
 }
 
@@ -197,7 +203,7 @@ export const dateOf = (time) =>
 /**
  * @typedef {{
  *   title: string, text?: string, confirm: string, name?: string, danger?: boolean, secret?: boolean,
- *   label?: string, options?: string[]
+ *   label?: string, options?: string[], problem?: string
  * }} Question
  */
 
@@ -226,6 +232,7 @@ function showQuestion({ title, text = '', confirm, name, danger = false, secret 
   byId('ask-title').textContent = visible(title);
   byId('ask-text').textContent = visible(text);
   byId('ask-text').hidden = text === '';
+  byId('ask-problem').textContent = visible(more.problem ?? '');
   byId('ask-label').hidden = name === undefined;
   input.required = name !== undefined;
   input.value = name ?? '';
@@ -237,7 +244,9 @@ function showQuestion({ title, text = '', confirm, name, danger = false, secret 
   button.textContent = confirm;
   button.className = danger ? 'danger' : 'primary';
   dialog.returnValue = '';
-  dialog.showModal();
+  // Before a login, Back must leave the page.
+  if (secret) dialog.showModal();
+  else openLayer(dialog);
   if (name === undefined) byId('ask-cancel').focus();
   else input.select();
   return new Promise((resolve) => {

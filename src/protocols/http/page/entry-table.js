@@ -21,10 +21,53 @@ export class EntryTable {
   #body = byId('entries', HTMLTableSectionElement);
   /** By path, in the order of the table. @type {Map<string, Row>} */
   #rows = new Map();
+  /** Selected entries that have no row, by path. @type {Map<string, Entry>} */
+  #beyond = new Map();
+  /** Entries of the folder, also those without a row. */
+  #total = 0;
+  /** Ends the request for all entries. Undefined without one. @type {AbortController | undefined} */
+  #selecting;
+  #allEntries;
 
-  /** @param {() => void} selectionChanged */
-  constructor(selectionChanged) {
-    this.selection = new Selection(this.#body, byId('select-all', HTMLInputElement), selectionChanged);
+  /**
+   * @param {() => void} selectionChanged
+   * @param {(signal: AbortSignal) => Promise<Entry[]>} allEntries gives none after a failure
+   */
+  constructor(selectionChanged, allEntries) {
+    this.#allEntries = allEntries;
+    const all = byId('select-all', HTMLInputElement);
+    this.selection = new Selection(this.#body, all, selectionChanged, (isAll) => this.#selectAnew(isAll));
+  }
+
+  /** “Select all” still waits for the entries without a row. */
+  get isSelecting() {
+    return this.#selecting !== undefined;
+  }
+
+  /** Whether each entry of the folder is selected. */
+  get isAllSelected() {
+    return this.selected.length >= this.#total;
+  }
+
+  /** @param {boolean} isAll */
+  async #selectAnew(isAll) {
+    this.#selecting?.abort();
+    this.#beyond.clear();
+    const selecting = isAll && this.#total > this.#rows.size ? new AbortController() : undefined;
+    this.#selecting = selecting;
+    this.#showSelection();
+    if (selecting === undefined) return;
+    const entries = await this.#allEntries(selecting.signal);
+    if (selecting.signal.aborted) return;
+    this.#selecting = undefined;
+    this.#beyond = new Map(
+      entries.flatMap((entry) => (this.#rows.has(entry.path) ? [] : [[entry.path, entry]])),
+    );
+    this.#showSelection();
+  }
+
+  #showSelection() {
+    this.selection.update(!this.isSelecting && this.#rows.size + this.#beyond.size < this.#total);
   }
 
   get entries() {
@@ -33,13 +76,15 @@ export class EntryTable {
 
   get selected() {
     const selected = new Set(this.selection.rows);
-    return [...this.#rows.values()].filter(({ element }) => selected.has(element)).map(({ entry }) => entry);
+    const rows = [...this.#rows.values()].filter(({ element }) => selected.has(element));
+    return [...rows.map(({ entry }) => entry), ...this.#beyond.values()];
   }
 
   /** Paths that the next listing should include: the selected ones, the focused one, and those in view. */
   get kept() {
     const rows = [...this.#inView(), ...this.#focused()];
-    return [...this.selected, ...rows.map(({ entry }) => entry)].map(({ path }) => path);
+    const selected = this.selected.filter(({ path }) => this.#rows.has(path));
+    return [...selected, ...rows.map(({ entry }) => entry)].map(({ path }) => path);
   }
 
   /** None while the top of the table is in view: new entries may then appear there. */
@@ -61,8 +106,14 @@ export class EntryTable {
   /**
    * @param {Entry[]} entries
    * @param {string} folder
+   * @param {number} [total] entries of the folder
    */
-  show(entries, folder) {
+  show(entries, folder, total = entries.length) {
+    this.#total = total;
+    if (entries.length === 0) {
+      this.#selecting?.abort();
+      this.#selecting = undefined;
+    }
     const old = this.#rows;
     const focus = document.activeElement;
     const [focused] = this.#focused();
@@ -77,7 +128,9 @@ export class EntryTable {
       if (element === next) next = element.nextElementSibling;
       else this.#body.insertBefore(element, next);
     }
-    this.selection.update();
+    // The others were removed.
+    if (entries.length === total) this.#beyond.clear();
+    this.#showSelection();
     // The middle of the shifts: a single row may have jumped, because its size or time has changed.
     const shifts = places
       .filter(({ element }) => element.isConnected)
@@ -112,6 +165,7 @@ export class EntryTable {
     const known = this.#rows.get(entry.path);
     if (known !== undefined && JSON.stringify(known.entry) === JSON.stringify(entry)) return known;
     const box = make('input', { type: 'checkbox', 'aria-label': `Select ${entry.name}` });
+    box.checked = this.#beyond.delete(entry.path) || this.isSelecting;
     const element = known?.element ?? tableRow(cell('box', box));
     const isKept = entry.kept !== false;
     const owner = isKept ? userName(entry.uid) : '';

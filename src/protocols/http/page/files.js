@@ -1,7 +1,7 @@
 // @ts-check
 import { me } from './account.js';
 import { download, makeDirectory, moveTo, remove, rename, restoreAll } from './changes.js';
-import { byId, bytes, counted, say, showCrumbs, update, visible } from './dom.js';
+import { byId, bytes, counted, say, showCrumbs, timeOf, update, visible } from './dom.js';
 import { EntryTable } from './entry-table.js';
 import { FolderWatch } from './folder-watch.js';
 import { share } from './links.js';
@@ -16,6 +16,8 @@ import { startUploads } from './uploads.js';
 /** @typedef {import('./listing.js').Entry} Entry */
 
 const PAGE_ENTRIES = 200;
+/** “Select all” keeps each entry in memory, and an action makes a request for each. */
+const SELECTED_MAX = 100_000;
 /** The folder is listed again at most this often, to show the changes of other clients. */
 const FOLLOW_INTERVAL_MS = 2_000;
 /** The pause is at least this many times as long as the last listing, so that a large folder costs little. */
@@ -39,6 +41,8 @@ let current = new AbortController();
 let followAtMs = Number.POSITIVE_INFINITY;
 /** Whether the message of the page is about a failed listing, and so ends with a good one. */
 let failed = false;
+/** When the shown entries arrived, and how many the folder had. */
+let listed = { atUnixMs: 0, total: 0 };
 const changes = new FolderWatch();
 /** @type {EntryTable} */
 let table;
@@ -46,8 +50,11 @@ let table;
 /**
  * @param {string} path
  * @param {string | undefined} when
+ * @param {boolean} largestFirst
  */
-export async function showFolder(path, when) {
+export async function showFolder(path, when, largestFirst) {
+  if (largestFirst) order = { column: 'size', reverse: true };
+  showOrder();
   folder = path;
   at = when;
   byId('then-said').textContent = '';
@@ -62,6 +69,8 @@ async function restart() {
   searched = byId('search-input', HTMLInputElement).value.trim();
   count = PAGE_ENTRIES;
   table.show([], folder);
+  ended('', 0);
+  byId('listing').hidden = false;
   byId('search-status').textContent = '';
   byId('search-stop').hidden = true;
   await refresh();
@@ -97,7 +106,8 @@ async function list(kept, signal) {
     }
     if (failed) say('');
     failed = false;
-    table.show(entries, folder);
+    listed = { atUnixMs: Date.now(), total };
+    table.show(entries, folder, total);
     if (at === undefined) showRoom(folder);
     const empty = `This folder is empty.${me.readOnly ? '' : ' Upload files, or drop them here.'}`;
     ended(at === undefined ? empty : 'This folder was empty.', total);
@@ -119,12 +129,43 @@ function showFailure(error) {
     return false;
   }
   if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) table.show([], folder);
-  const reason = code === 'EACCES' && at === undefined && !me.readOnly ? UNLISTED : messageOf(error);
-  say(`${table.entries.length === 0 ? '' : 'The list may be out of date: '}${reason}`);
   failed = true;
-  ended('', 0);
+  if (code === 'ENOENT' && error instanceof Refusal) {
+    say('');
+    ended(whyAbsent(error), 0);
+    return true;
+  }
+  const reason = code === 'EACCES' && at === undefined && !me.readOnly ? UNLISTED : messageOf(error);
+  const isEmpty = table.entries.length === 0;
+  say(isEmpty ? reason : `This list is old, from ${timeOf(listed.atUnixMs)}. ${reason}`);
+  ended('', isEmpty ? 0 : listed.total);
   // The user has declined to log in.
   return status !== 401;
+}
+
+/** @param {Refusal} refusal */
+function whyAbsent({ reason }) {
+  if (at === undefined) return 'This folder does not exist. It may have been renamed, moved or deleted.';
+  if (reason.startsWith('There is no such file')) return 'This folder did not exist at that time.';
+  return 'History has not kept this folder for that time. Choose a later time, or a snapshot.';
+}
+
+/**
+ * All entries of the folder, for “Select all”. After a failure, it says so and gives none.
+ * @param {AbortSignal} signal
+ */
+async function allEntries(signal) {
+  const only = `Only the ${table.entries.length.toLocaleString('en')} entries that are shown are selected.`;
+  try {
+    if (listed.total <= SELECTED_MAX) {
+      const wanted = { order, count: Number.POSITIVE_INFINITY, kept: [], at, signal };
+      return (await firstEntries(folder, wanted)).entries;
+    }
+    say(`${only} This folder is too large to select all. Select the folder itself in the one above.`);
+  } catch (error) {
+    if (!signal.aborted) say(`${only} ${messageOf(error)}`);
+  }
+  return [];
 }
 
 function follow() {
@@ -145,14 +186,14 @@ async function find(signal) {
     if (signal === current.signal) table.show(found.sort(comparison(order)), folder);
   };
   const showing = setInterval(() => growing && show(), 200);
-  let end = '';
+  /** @type {import('./search.js').Progress} */
+  let last = { looked: 0 };
   try {
-    for await (const line of search(folder, searched, signal)) {
+    await search(folder, searched, signal, (line) => {
       if ('path' in line) found.push(line);
-      else if (line.complete === undefined) status.textContent = `Looked at ${line.looked} entries …`;
-      else if (!line.complete) end = 'There are more results. Search for a longer part of the name.';
-      else if (line.denied) end = `You may not look into ${counted(line.denied, 'folder')}.`;
-    }
+      else last = line;
+      status.textContent = `Looked at ${last.looked.toLocaleString('en')} entries …`;
+    });
   } catch (error) {
     if (!signal.aborted) say(messageOf(error));
   }
@@ -160,9 +201,16 @@ async function find(signal) {
   // A new search has begun.
   if (signal !== current.signal) return;
   show();
-  status.textContent = `${found.length === 1 ? '1 result' : `${found.length} results`}. ${end}`;
+  const remarks = [
+    `${counted(found.length, 'result')}.`,
+    last.complete === undefined ? 'The search did not reach its end, so there may be more.' : '',
+    last.complete === false ? 'There are more results. Search for a longer part of the name.' : '',
+    last.denied ? `You may not look into ${counted(last.denied, 'folder')}.` : '',
+  ];
+  status.textContent = remarks.filter((text) => text !== '').join(' ');
   byId('search-stop').hidden = true;
-  ended(`Nothing below this folder has “${searched}” in its name.`, 0);
+  const isSure = last.complete === true && !last.denied;
+  ended(isSure ? `Nothing below this folder has “${searched}” in its name.` : 'Nothing was found.', 0);
 }
 
 /**
@@ -172,9 +220,11 @@ async function find(signal) {
 function ended(nothing, total) {
   const { length } = table.entries;
   byId('more').hidden = length >= total;
-  byId('shown').textContent = length >= total ? '' : `${length} of ${total} entries`;
-  byId('nothing').textContent = nothing;
-  byId('nothing').hidden = length > 0 || !byId('message').hidden;
+  byId('shown').textContent =
+    length >= total ? '' : `${length.toLocaleString('en')} of ${total.toLocaleString('en')} entries`;
+  byId('listing').hidden = true;
+  byId('nothing').textContent = visible(nothing);
+  byId('nothing').hidden = nothing === '' || length > 0 || !byId('message').hidden;
 }
 
 function showSelection() {
@@ -183,8 +233,12 @@ function showSelection() {
     (sum, one) => sum + (one.type === 'file' ? one.size : (one.usage?.apparentBytes ?? 0)),
     0,
   );
-  const text = selected.length === 0 ? 'Nothing selected' : `${selected.length} selected`;
-  update(byId('selected-count'), size === 0 ? text : `${text}, ${bytes(size)}`);
+  const text =
+    selected.length === 0 ? 'Nothing selected' : `${selected.length.toLocaleString('en')} selected`;
+  // Some folders have no sums.
+  const isKnown = selected.every(({ type, usage }) => type !== 'directory' || usage !== undefined);
+  const sized = size === 0 ? text : `${text}, ${isKnown ? '' : 'over '}${bytes(size)}`;
+  update(byId('selected-count'), table.isSelecting ? 'Selecting all …' : sized);
   const [one, some] = [selected.length === 1, selected.length > 0];
   const kept = some && selected.every((entry) => entry.kept !== false);
   const now = at === undefined;
@@ -199,20 +253,27 @@ function showSelection() {
     move: some && changeable,
     delete: some && changeable,
   };
-  for (const [id, is] of Object.entries(usable)) byId(id, HTMLButtonElement).disabled = !is;
+  for (const [id, is] of Object.entries(usable))
+    byId(id, HTMLButtonElement).disabled = !is || table.isSelecting;
+}
+
+/** The selected entries without a row may be gone after a change. */
+async function afterChange() {
+  if (table.selected.length > table.selection.rows.length) table.selection.only([]);
+  await refresh();
 }
 
 function startActions() {
   const actions = {
-    download: () => download(table.selected, folder),
+    download: () => download(table.selected, folder, searched === '' && table.isAllSelected),
     versions: () => table.selected.slice(0, 1).map(showVersions),
     restore: async () => update(byId('then-said'), visible(await restoreAll(table.selected))),
     share: () => table.selected.slice(0, 1).map(share),
     deleted: () => showDeleted(folder),
     earlier: () => chooseTime(folder),
     rename: () => table.selected.slice(0, 1).map((entry) => rename(entry, refresh)),
-    move: () => moveTo(table.selected, folder, refresh),
-    delete: () => remove(table.selected, refresh),
+    move: () => moveTo(table.selected, folder, afterChange),
+    delete: () => remove(table.selected, afterChange),
   };
   for (const [id, act] of Object.entries(actions)) byId(id).addEventListener('click', act);
   // On a narrow screen, these buttons are a menu.
@@ -227,16 +288,18 @@ function startActions() {
   });
 }
 
+const heads = /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-sort]'));
+
+function showOrder() {
+  const direction = order.reverse ? 'descending' : 'ascending';
+  for (const head of heads) {
+    if (head.dataset.sort === order.column) head.setAttribute('aria-sort', direction);
+    else head.removeAttribute('aria-sort');
+  }
+}
+
 /** A click sorts by a column, and a second click reverses. Sizes and times begin with the largest. */
 function startSorting() {
-  const heads = /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-sort]'));
-  const showOrder = () => {
-    const direction = order.reverse ? 'descending' : 'ascending';
-    for (const head of heads) {
-      if (head.dataset.sort === order.column) head.setAttribute('aria-sort', direction);
-      else head.removeAttribute('aria-sort');
-    }
-  };
   for (const head of heads) {
     const column = head.dataset.sort ?? '';
     head.addEventListener('click', () => {
@@ -249,16 +312,15 @@ function startSorting() {
       else table.show(table.entries.sort(comparison(order)), folder);
     });
   }
-  showOrder();
 }
 
 export function startFiles() {
-  table = new EntryTable(showSelection);
+  table = new EntryTable(showSelection, allEntries);
   startActions();
   startSorting();
   startPreview();
   startPast(refresh);
-  startUploads({ folder: () => folder, changed: refresh });
+  startUploads({ folder: () => folder, changed: () => load(table.kept) });
   byId('more').addEventListener('click', () => {
     count = table.entries.length + PAGE_ENTRIES;
     refresh();

@@ -7,6 +7,7 @@ import {
   dateOf,
   decodeText,
   make,
+  markOld,
   nameIn,
   note,
   plainButton,
@@ -18,6 +19,7 @@ import {
   visible,
 } from './dom.js';
 import { withIcon } from './icons.js';
+import { openLayer } from './layers.js';
 import { ask, messageOf } from './requests.js';
 
 /**
@@ -103,7 +105,7 @@ export function share({ path, name, type }) {
     }
   };
   byId('sharing-form').onsubmit = submit;
-  dialog.showModal();
+  openLayer(dialog);
 }
 
 /** @param {Link} link */
@@ -136,8 +138,12 @@ function rowOf(link) {
   );
 }
 
+/** When the shown links arrived. @type {number | undefined} */
+let shownMs;
+
 export async function showLinks() {
   byId('links-said').textContent = '';
+  markOld(byId('links'), 'Loading …');
   try {
     /** @type {{ links: Link[] }} */
     const { links } = await ask('/v1/links');
@@ -148,8 +154,10 @@ export async function showLinks() {
       links.map(rowOf),
       'You have no links. Select a file or a folder, and choose Share.',
     );
+    shownMs = Date.now();
+    markOld(byId('links'), '');
   } catch (error) {
-    say(messageOf(error));
+    markOld(byId('links'), messageOf(error), shownMs);
   }
 }
 

@@ -18,7 +18,7 @@ const REQUEST_ENTRIES = 1_024;
 /** A kept entry that has moved further down than this is given up. Usually it was deleted. */
 const SHIFT_ENTRIES_MAX = 2_048;
 /** Parts of uploads that have not ended (docs/reference/gateway.md). They are no files yet. */
-const UPLOADS = /^\/\.uploads$|\/\.uploads-\d+$/;
+export const UPLOADS = /^\/\.uploads$|\/\.uploads-\d+$/;
 
 /** The owners that listings have named. Searches and history tell only numbers. @type {Map<number, string>} */
 const userNames = new Map();

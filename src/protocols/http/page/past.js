@@ -14,9 +14,10 @@ import {
   visible,
 } from './dom.js';
 import { withIcon } from './icons.js';
-import { fileUrl, folderHash, userName } from './listing.js';
+import { openLayer } from './layers.js';
+import { fileUrl, folderHash, UPLOADS, userName } from './listing.js';
 import { preview } from './preview.js';
-import { ask, messageOf, Refusal } from './requests.js';
+import { ask, messageOf, Refusal, request } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 /**
@@ -27,7 +28,7 @@ import { ask, messageOf, Refusal } from './requests.js';
  *   by: { client: string | null, key: string | null, uid: number | null }
  * }} Version
  * @typedef {Version & { name: string, encoded: string }} Deleted
- * @typedef {{ rows: HTMLElement[], note: string, more?: () => void }} Content
+ * @typedef {{ rows: HTMLElement[], note: string, more?: () => void, moved?: { text: string, show: () => void } }} Content
  */
 
 /** Shows the folder again. */
@@ -47,15 +48,19 @@ async function show(title, [first = '', second = ''], load) {
   loading.abort();
   loading = new AbortController();
   const { signal } = loading;
+  const moved = byId('past-moved');
+  const isOther = byId('past-title').textContent !== visible(title);
   byId('past-title').textContent = visible(title);
   byId('past-first').textContent = first;
   byId('past-second').textContent = second;
-  if (!dialog.open) {
+  if (!dialog.open || isOther) {
+    if (rows.contains(document.activeElement)) byId('past-close').focus();
     rows.replaceChildren();
-    note.textContent = 'Loading …';
+    for (const element of [byId('past-table'), more, moved]) element.hidden = true;
     tell('');
-    dialog.showModal();
   }
+  note.textContent = 'Loading …';
+  if (!dialog.open) openLayer(dialog);
   /** @type {Content} */
   const content = await load(signal).catch((error) => ({ rows: [], note: messageOf(error) }));
   if (signal.aborted) return;
@@ -66,6 +71,9 @@ async function show(title, [first = '', second = ''], load) {
   byId('past-table').hidden = content.rows.length === 0;
   more.hidden = content.more === undefined;
   more.onclick = content.more ?? null;
+  moved.hidden = content.moved === undefined;
+  moved.textContent = content.moved?.text ?? '';
+  moved.onclick = content.moved?.show ?? null;
 }
 
 /** @param {string} text */
@@ -101,7 +109,7 @@ export async function restore({ path, name, type, at = '' }) {
     if (!(error instanceof Refusal) || error.code !== 'EEXIST') throw error;
     const text = `“${name}” exists. The present one stays beside the old one, under another name.`;
     if (!(await question({ title: 'Restore?', text, confirm: 'Restore' }))) return undefined;
-    return await bringBack(`${url}&replace`, type === 'directory');
+    return await bringBack(`${url}&replace&keepExtension`, type === 'directory');
   });
   if (done === undefined) return '';
   // In a full quota, the replaced entry keeps its name and goes to another folder.
@@ -165,6 +173,16 @@ function lookButtons(entry, all, what) {
 }
 
 /**
+ * Where a change was made, for people. Processes have names such as `host:123:/mnt`.
+ * @param {string} client
+ */
+function placeOf(client) {
+  const [, machine, kind = ''] = /^([^:]*):\d+:(.*)$/s.exec(client) ?? [];
+  if (machine === undefined) return client;
+  return kind.startsWith('gateway') ? 'through the gateway' : `on ${machine}`;
+}
+
+/**
  * @param {Version} version
  * @param {(Node | string)[]} head
  * @param {(Node | string)[]} second
@@ -178,7 +196,7 @@ function rowOf({ entry, by: { client, key, uid } }, head, second, actions) {
     make('th', { scope: 'row' }, ...head),
     make('td', {}, ...second),
     cell('number', entry?.type === 'file' ? bytes(entry.size) : '–'),
-    cell('who', who, remark(client ?? '')),
+    cell('who', who, remark(placeOf(client ?? ''))),
     cell('acts', ...actions),
   );
 }
@@ -211,21 +229,26 @@ export function showVersions(file) {
 }
 
 /**
+ * Entries that were only renamed or moved have a list of their own, without Undelete.
  * @param {string} folder
- * @param {string} [after] the `next` of the page before
- * @param {boolean} [isAgain] after an undeletion
+ * @param {{ after?: string, isAgain?: boolean, isMoved?: boolean }} [wanted] `after` is the `next` of the
+ *   page before, and `isAgain` is set after an undeletion
  * @returns {Promise<void>}
  */
-export function showDeleted(folder, after, isAgain = false) {
-  const reload = () => showDeleted(folder, after, true);
-  return show(`Deleted from ${decodeText(folder)}`, ['Name', 'Deleted'], async (signal) => {
+export function showDeleted(folder, wanted = {}) {
+  const { after, isAgain = false, isMoved = false } = wanted;
+  const reload = () => showDeleted(folder, { ...wanted, isAgain: true });
+  const title = `${isMoved ? 'Renamed or moved' : 'Deleted'} from ${decodeText(folder)}`;
+  return show(title, ['Name', isMoved ? 'When' : 'Deleted'], async (signal) => {
     const query = after === undefined ? '' : `?after=${encodeURIComponent(after)}`;
     /** @type {{ deleted: Deleted[], next: string | null }} */
-    const { deleted, next } = await ask(`/v1/deleted${folder}${query}`, { signal });
+    const { deleted: page, next } = await ask(`/v1/deleted${folder}${query}`, { signal });
+    const lost = page.filter(({ encoded }) => !UPLOADS.test(`${folder}${encoded}`));
+    const deleted = lost.filter(({ event }) => (event === 'moved') === isMoved);
     const entries = deleted.map((one) => readable(one, `${folder}${one.encoded}`));
     const all = entries.flat();
     const rows = deleted.map((one, i) => {
-      const { name, type, encoded, event } = one;
+      const { name, type, encoded } = one;
       const path = `${folder}${encoded}`;
       const undelete = async () => {
         const done = await bringBack(`/v1/undelete${path}?`, type === 'directory');
@@ -237,17 +260,27 @@ export function showDeleted(folder, after, isAgain = false) {
       const actions = [
         ...(entries[i]?.flatMap((entry) => lookButtons(entry, all, name)) ?? []),
         ...(type === 'directory' ? [] : [versions]),
-        entries[i]?.length === 1 ? changeButton('Undelete', name, undelete, reload) : notKept(),
+        ...(isMoved
+          ? []
+          : [entries[i]?.length === 1 ? changeButton('Undelete', name, undelete, reload) : notKept()]),
       ];
-      const moved = event === 'moved' ? [remark('moved away')] : [];
-      const head = withIcon({ name, type }, make('span', {}, name));
-      return rowOf(one, [head], [timeOf(one), ...moved], actions);
+      return rowOf(one, [withIcon({ name, type }, make('span', {}, name))], [timeOf(one)], actions);
     });
     const none = isAgain
       ? 'Nothing else was deleted here.'
       : 'History knows of nothing that was deleted here.';
-    const note = rows.length === 0 ? none : '';
-    return { rows, note, more: next === null ? undefined : () => showDeleted(folder, next) };
+    const isWhole = after === undefined && next === null;
+    const others = lost.length - deleted.length;
+    const text = isMoved
+      ? 'Show the deleted ones'
+      : `Show ${others} that ${others === 1 ? 'was' : 'were'} renamed or moved`;
+    const toOthers = { text, show: () => showDeleted(folder, { after, isMoved: !isMoved }) };
+    return {
+      rows,
+      note: rows.length > 0 ? '' : isWhole ? none : 'This part of the list has none.',
+      more: next === null ? undefined : () => showDeleted(folder, { after: next, isMoved }),
+      moved: isMoved || others > 0 ? toOthers : undefined,
+    };
   });
 }
 
@@ -261,14 +294,21 @@ export async function chooseTime(folder) {
     location.hash = folderHash(folder, new Date(input.value).toISOString());
   };
   byId('when-snapshots').replaceChildren();
-  byId('when', HTMLDialogElement).showModal();
-  /** @type {{ snapshots: { name: string, time: string }[] }} */
-  const { snapshots } = await ask(`/v1/snapshots${folder}`).catch(() => ({ snapshots: [] }));
-  const items = snapshots.map(({ name, time }) =>
-    make('li', {}, make('a', { href: folderHash(folder, name) }, name), remark(dateOf(time))),
-  );
-  if (items.length === 0) return;
-  byId('when-snapshots').replaceChildren(make('p', {}, 'Or a snapshot:'), make('ul', {}, ...items));
+  openLayer(byId('when', HTMLDialogElement));
+  try {
+    /** @type {{ snapshots: { name: string, time: string }[], complete: boolean }} */
+    const { snapshots, complete } = await ask(`/v1/snapshots${folder}`);
+    const items = snapshots.map(({ name, time }) =>
+      make('li', {}, make('a', { href: folderHash(folder, name) }, name), remark(dateOf(time))),
+    );
+    if (items.length === 0) return;
+    const text = complete ? 'Or a snapshot:' : `Or one of the newest ${items.length} snapshots:`;
+    byId('when-snapshots').replaceChildren(make('p', {}, text), make('ul', {}, ...items));
+  } catch (error) {
+    byId('when-snapshots').replaceChildren(
+      make('p', {}, `The snapshots cannot be listed. ${messageOf(error)}`),
+    );
+  }
 }
 
 /**
@@ -282,12 +322,16 @@ export async function showTime(folder, at) {
   byId('then-leave', HTMLAnchorElement).href = folderHash(folder);
   const text = byId('then-text');
   const isTime = /^\d{4}-.*Z$/.test(at) && !Number.isNaN(Date.parse(at));
-  const said = visible(`This is the folder as it was at ${isTime ? dateOf(at) : at}`);
+  // A moment of history has a number for its name.
+  const isMoment = at.startsWith('@');
+  const start = 'This is the folder as it was';
+  const said = visible(isMoment ? `${start} earlier` : `${start} at ${isTime ? dateOf(at) : at}`);
   text.textContent = said;
   if (isTime) return;
   const url = `/v1/stat${folder}?at=${encodeURIComponent(at)}`;
-  const time = (await fetch(url, { method: 'HEAD' }).catch(() => undefined))?.headers.get('ringfs-at-time');
-  if (time && text.textContent === said) text.textContent = `${said}, ${dateOf(time)}`;
+  const time = (await request(url, { method: 'HEAD' }).catch(() => undefined))?.headers.get('ringfs-at-time');
+  if (time && text.textContent === said)
+    text.textContent = `${isMoment ? `${start} at` : `${said},`} ${dateOf(time)}`;
 }
 
 /** @param {() => Promise<void>} reload */

@@ -21,13 +21,14 @@ export const chosen = (input) =>
  * Everything that was dropped, with whole folders. The browser forgets the items after the event,
  * so this reads them before its first `await`.
  * @param {DataTransfer} transfer
+ * @param {(names: string[]) => void} onUnread gets each entry that the browser cannot read
  * @returns {Promise<Picked[]>}
  */
-export async function dropped(transfer) {
+export async function dropped(transfer, onUnread) {
   const entries = [...transfer.items].flatMap((item) => item.webkitGetAsEntry() ?? []);
   /** @type {Picked[]} */
   const picked = [];
-  for (const entry of entries) await collect(entry, [], picked);
+  for (const entry of entries) await collect(entry, [], picked, onUnread).catch(() => onUnread([entry.name]));
   return picked;
 }
 
@@ -35,8 +36,9 @@ export async function dropped(transfer) {
  * @param {FileSystemEntry} entry
  * @param {string[]} above
  * @param {Picked[]} picked
+ * @param {(names: string[]) => void} onUnread
  */
-async function collect(entry, above, picked) {
+async function collect(entry, above, picked, onUnread) {
   const names = [...above, entry.name];
   if (entry.isFile) {
     const of = /** @type {FileSystemFileEntry} */ (entry);
@@ -50,6 +52,7 @@ async function collect(entry, above, picked) {
     /** @type {FileSystemEntry[]} */
     const some = await new Promise((resolve, reject) => reader.readEntries(resolve, reject));
     if (some.length === 0) return;
-    for (const below of some) await collect(below, names, picked);
+    for (const below of some)
+      await collect(below, names, picked, onUnread).catch(() => onUnread([...names, below.name]));
   }
 }

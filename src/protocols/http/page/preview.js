@@ -1,7 +1,9 @@
 // @ts-check
 import { byId, bytes, dateOf, make, visible } from './dom.js';
+import { openLayer } from './layers.js';
 import { fileUrl } from './listing.js';
-import { DENIED, messageOf } from './requests.js';
+import { demand, messageOf } from './requests.js';
+import { limitSilence, Silence } from './silence.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -25,7 +27,7 @@ export function preview(all, entry) {
     0,
     files.findIndex((file) => file.path === entry.path && file.at === entry.at),
   );
-  byId('preview', HTMLDialogElement).showModal();
+  openLayer(byId('preview', HTMLDialogElement));
   show();
 }
 
@@ -68,14 +70,25 @@ async function show() {
  * @param {AbortSignal} signal
  */
 async function viewOf(url, { name, size }, signal) {
-  const { headers, ok, status } = await fetch(url, { method: 'HEAD', signal });
-  if (!ok) throw new Error(status === 403 ? DENIED : `the file cannot be read (${status})`);
+  const { headers } = await demand(url, { method: 'HEAD', signal });
   const type = headers.get('content-type') ?? '';
   const asText = () => textOf(url, size, signal);
-  if (type.startsWith('image/')) return make('img', { src: url, alt: name });
+  if (type.startsWith('image/')) return pictureOf(url, name);
   if (type === 'application/pdf') return make('iframe', { src: url, title: name });
   if (/^(video|audio)\//.test(type)) return await mediaOf(url, type, asText);
   return await asText();
+}
+
+/**
+ * A picture shows while it arrives.
+ * @param {string} url
+ * @param {string} name
+ */
+function pictureOf(url, name) {
+  const failed = 'The browser cannot show this picture. You can download it.';
+  const picture = make('img', { src: url, alt: name });
+  picture.addEventListener('error', () => picture.replaceWith(make('p', {}, failed)));
+  return picture;
 }
 
 /**
@@ -87,9 +100,15 @@ async function viewOf(url, { name, size }, signal) {
  */
 function mediaOf(url, type, asText) {
   const player = make(type.startsWith('video/') ? 'video' : 'audio', { src: url, controls: true });
-  return new Promise((resolve) => {
-    player.addEventListener('loadedmetadata', () => resolve(player));
-    player.addEventListener('error', () => resolve(asText()));
+  return new Promise((resolve, reject) => {
+    const limit = limitSilence('read', () => reject(new Silence()));
+    const end = (/** @type {HTMLElement | Promise<HTMLElement>} */ view) => {
+      limit.done();
+      resolve(view);
+    };
+    player.addEventListener('progress', limit.heard);
+    player.addEventListener('loadedmetadata', () => end(player));
+    player.addEventListener('error', () => end(asText()));
   });
 }
 
@@ -101,8 +120,7 @@ function mediaOf(url, type, asText) {
  */
 async function textOf(url, size, signal) {
   const range = size > TEXT_BYTES_MAX ? { range: `bytes=0-${TEXT_BYTES_MAX - 1}` } : undefined;
-  const response = await fetch(url, { signal, ...(range && { headers: range }) });
-  if (!response.ok) throw new Error(`the file cannot be read (${response.status})`);
+  const response = await demand(url, { signal, ...(range && { headers: range }) });
   const text = new TextDecoder().decode(await response.arrayBuffer());
   if (text.includes('\0')) return make('p', {}, 'There is no preview for this type of file.');
   // It can be scrolled, so the keyboard must reach it.

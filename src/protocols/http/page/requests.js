@@ -146,12 +146,16 @@ const LATE_MS = 8_000;
 /**
  * Keeps a view up to date while it is shown, and marks its figures while they are old. The result
  * asks at once. `stampOf` is for answers that the gateway keeps: they are new if their stamp is.
+ * `onOld` takes back what the view must not claim with old figures.
  * @template T
- * @param {{ id: string, intervalMs: number, isPaused?: () => boolean, stampOf?: (answer: T) => unknown }} view
+ * @param {{
+ *   id: string, intervalMs: number, isPaused?: () => boolean, stampOf?: (answer: T) => unknown,
+ *   onOld?: () => void
+ * }} view
  * @param {() => Promise<T>} load
  * @param {(answer: T) => void} show
  */
-export function polling({ id, intervalMs, isPaused, stampOf }, load, show) {
+export function polling({ id, intervalMs, isPaused, stampOf, onOld }, load, show) {
   const section = byId(id);
   let asking = false;
   /** When the shown figures arrived. @type {number | undefined} */
@@ -163,6 +167,7 @@ export function polling({ id, intervalMs, isPaused, stampOf }, load, show) {
     const isLate = shownMs !== undefined && Date.now() - shownMs > intervalMs + LATE_MS;
     const waiting = isLate ? 'The page waits for newer ones.' : shownMs === undefined ? 'Loading …' : '';
     markOld(section, isPaused?.() ? 'The view is paused.' : failure || waiting, shownMs);
+    if ((isLate || failure !== '') && !isPaused?.()) onOld?.();
   };
   const refresh = async () => {
     if (section.hidden || document.hidden) return;

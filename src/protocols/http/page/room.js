@@ -1,18 +1,25 @@
 // @ts-check
 /** The quotas of the visitor in the shown folder, or else the free space. */
 import { me } from './account.js';
-import { byId, bytes, counted, make, nameIn, note, update } from './dom.js';
-import { peek } from './requests.js';
+import { byId, bytes, counted, make, nameIn, note, timeOf, update } from './dom.js';
+import { request } from './requests.js';
 
 /**
  * @typedef {{ bytes: number | null, files: number | null, usedBytes: number, usedFiles: number }} Limits
  * @typedef {Limits & { type: string, path: string | null }} Quota
+ * @typedef {{ quotas: Quota[], usedBytes: number | null, freeBytes: number }} Room
  */
 
 const NEARLY_FULL = 0.9;
+/** The space changes by the work of others, also in folders that the page does not watch. */
+const INTERVAL_MS = 10_000;
 
 /** Ends the last request. */
 let loading = new AbortController();
+let wanted = '/';
+let isAsking = false;
+/** @type {{ folder: string, atUnixMs: number, room: Room } | undefined} */
+let shown;
 
 /**
  * The used share of the limit that is nearest. Undefined without limits.
@@ -43,10 +50,13 @@ export function gauge(share, warning = '') {
   return make('span', { class: `gauge ${state}`, 'aria-hidden': 'true' }, fill);
 }
 
-/** @param {{ title: string, share: number, text: string, warning?: string }} figures */
-function part({ title, share, text, warning = '' }) {
+/**
+ * @param {{ title: string, share: number, text: string, warning?: string }} figures
+ * @param {string} age empty for new figures
+ */
+function part({ title, share, text, warning = '' }, age) {
   const name = make('strong', {}, warning === '' ? title : `${title}: ${warning}`);
-  return make('div', {}, name, gauge(share, warning), ...note(text));
+  return make('div', {}, name, gauge(share, warning), ...note(`${text}${age}`));
 }
 
 /** @param {Quota} quota */
@@ -61,11 +71,31 @@ export async function showRoom(folder) {
   loading.abort();
   loading = new AbortController();
   const { signal } = loading;
-  /** The listing reports failures. @type {{ quotas: Quota[], usedBytes: number | null, freeBytes: number }=} */
-  const room = await peek(`/v1/quota${folder}`, { signal });
+  wanted = folder;
+  isAsking = true;
+  // The listing reports failures, and asks for a login.
+  const response = await request(`/v1/quota${folder}`, { signal }).catch(() => undefined);
+  const room = response?.ok ? await response.json().catch(() => undefined) : undefined;
   if (signal.aborted) return;
-  if (room === undefined) return update(byId('room'));
-  const { quotas, usedBytes, freeBytes } = room;
+  isAsking = false;
+  const isOutage = response === undefined || response.status >= 500;
+  if (room !== undefined) shown = { folder, atUnixMs: Date.now(), room };
+  else if (!isOutage || shown?.folder !== folder) shown = undefined;
+  if (shown === undefined) update(byId('room'));
+  else show(shown.room, room === undefined ? ` (old, from ${timeOf(shown.atUnixMs)})` : '');
+}
+
+export function startRoom() {
+  const renew = () => document.hidden || isAsking || showRoom(wanted);
+  document.addEventListener('visibilitychange', renew);
+  setInterval(renew, INTERVAL_MS);
+}
+
+/**
+ * @param {Room} room
+ * @param {string} age
+ */
+function show({ quotas, usedBytes, freeBytes }, age) {
   const parts = quotas
     .map((quota) => ({ title: titleOf(quota), share: 0, text: '', ...fullness(quota) }))
     .sort((a, b) => b.share - a.share);
@@ -77,5 +107,5 @@ export async function showRoom(folder) {
     const space = { title, text: `${bytes(freeBytes)} free`, share, warning: freeBytes === 0 ? 'full' : '' };
     parts.splice(share > (parts[0]?.share ?? 0) ? 0 : parts.length, 0, space);
   }
-  update(byId('room'), ...parts.map(part));
+  update(byId('room'), ...parts.map((figures) => part(figures, age)));
 }

@@ -1,26 +1,24 @@
 // @ts-check
-import { Refusal } from './requests.js';
+import { demand } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 /** @typedef {{ looked: number, complete?: boolean, denied?: number }} Progress */
 
 /**
- * Entries below a folder whose names contain `text`, as soon as the gateway finds them.
+ * Tells the entries below a folder whose names contain `text`, as soon as the gateway finds them.
+ * The last line has `complete`.
  * @param {string} folder
  * @param {string} text
  * @param {AbortSignal} signal
- * @returns {AsyncGenerator<Entry | Progress, void>}
+ * @param {(line: Entry | Progress) => void} onLine
  */
-export async function* search(folder, text, signal) {
-  const response = await fetch(`/v1/search${folder}?name=${encodeURIComponent(text)}`, { signal });
-  if (!response.ok) throw new Refusal(response.status, await response.json().catch(() => undefined));
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+export async function search(folder, text, signal, onLine) {
+  const decoder = new TextDecoder();
   let rest = '';
-  for (;;) {
-    const { done, value = '' } = (await reader?.read()) ?? { done: true };
-    if (done) return;
-    const lines = `${rest}${value}`.split('\n');
+  const onPiece = (/** @type {Uint8Array} */ piece) => {
+    const lines = `${rest}${decoder.decode(piece, { stream: true })}`.split('\n');
     rest = lines.pop() ?? '';
-    for (const line of lines) yield JSON.parse(line);
-  }
+    for (const line of lines) onLine(JSON.parse(line));
+  };
+  await demand(`/v1/search${folder}?name=${encodeURIComponent(text)}`, { signal, onPiece });
 }

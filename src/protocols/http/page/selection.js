@@ -10,6 +10,11 @@ export class Selection {
   #body;
   #all;
   #changed;
+  #replaced;
+  /** Whether the folder has entries without a row that are not selected. */
+  #isPartial = false;
+  /** The selection began with “Select all”. */
+  #hasTriedAll = false;
   /** Where a selection with Shift begins. @type {HTMLTableRowElement | undefined} */
   #anchor;
 
@@ -17,12 +22,18 @@ export class Selection {
    * @param {HTMLTableSectionElement} body
    * @param {HTMLInputElement} all the checkbox of all rows
    * @param {() => void} changed
+   * @param {(isAll: boolean) => void} replaced the user has begun a new selection; it must call `update`
    */
-  constructor(body, all, changed) {
+  constructor(body, all, changed, replaced) {
     this.#body = body;
     this.#all = all;
     this.#changed = changed;
-    all.addEventListener('change', () => this.only(all.checked ? this.#rows : []));
+    this.#replaced = replaced;
+    all.addEventListener('change', () => {
+      // The box of a partial selection is never checked, so each click would select again.
+      const isAll = all.checked && (this.rows.length < this.#rows.length || !this.#hasTriedAll);
+      this.only(isAll ? this.#rows : [], isAll);
+    });
     body.addEventListener('click', (event) => this.#click(event));
     body.addEventListener('keydown', (event) => this.#key(event));
   }
@@ -37,12 +48,13 @@ export class Selection {
   }
 
   /** Call it after rows were added or removed. */
-  update() {
+  update(isPartial = this.#isPartial) {
+    this.#isPartial = isPartial;
     const [count, selected] = [this.#body.rows.length, this.rows.length];
     if (this.#anchor?.isConnected === false) this.#anchor = undefined;
     for (const row of this.#rows) row.classList.toggle('chosen', boxOf(row).checked);
-    this.#all.checked = count > 0 && selected === count;
-    this.#all.indeterminate = selected > 0 && selected < count;
+    this.#all.checked = count > 0 && selected === count && !isPartial;
+    this.#all.indeterminate = selected > 0 && !this.#all.checked;
     this.#all.disabled = count === 0;
     this.#changed();
   }
@@ -50,11 +62,13 @@ export class Selection {
   /**
    * Selects these rows, and no others.
    * @param {HTMLTableRowElement[]} rows
+   * @param {boolean} [isAll] the user wants the entries without a row too
    */
-  only(rows) {
+  only(rows, isAll = false) {
     const wanted = new Set(rows);
     for (const row of this.#rows) boxOf(row).checked = wanted.has(row);
-    this.update();
+    this.#hasTriedAll = isAll;
+    this.#replaced(isAll);
   }
 
   /** @param {HTMLTableRowElement} to */
@@ -109,7 +123,7 @@ export class Selection {
     } else if (key === ' ' && target !== boxOf(row)) {
       this.#toggle(row);
     } else if (key.toLowerCase() === 'a' && (event.ctrlKey || event.metaKey)) {
-      this.only(rows);
+      this.only(rows, true);
     } else if (key === 'Escape') {
       this.only([]);
     } else {

@@ -1,6 +1,8 @@
 // @ts-check
 import { me } from './account.js';
 import { ask, Refusal } from './requests.js';
+import { limitSilence, Silence } from './silence.js';
+import { ifItFits } from './upload-room.js';
 
 const MIB = 2 ** 20;
 /** Larger files are sent in parts of this size. A broken connection loses one part at most. */
@@ -19,28 +21,34 @@ const PASSING = new Set([401, 502, 503, 504]);
  *   onBytes: (sent: number) => void,
  *   onWait: (reason: string) => void
  * }} Options
+ * @typedef {{ offset: number, size: number }} Part
+ * @typedef {{ type: string, size: number, mtime: string, etag?: string }} Stat
+ * `taken`: the name has other content. `alike`: it has a file of this size and time.
+ * @typedef {'done' | 'taken' | 'alike'} Outcome
  */
 
 /**
- * Uploads a file, and repeats what a broken connection has lost until `signal` is aborted. Resolves
- * with false if the name is taken by other content. Throws Refusal.
+ * Uploads a file, and repeats what a broken connection has lost until `signal` is aborted. Throws
+ * Refusal, NoRoom.
  *
  * A repeated attempt begins with a look at what has arrived. So it does not matter whether the
  * connection or the whole page was lost.
  * @param {string} path percent-encoded
  * @param {File} file
  * @param {Options} options
- * @returns {Promise<boolean>}
+ * @returns {Promise<Outcome>}
  */
 export async function uploadFile(path, file, options) {
   const { signal, onWait } = options;
+  /** What had the name before the first byte was sent. @type {{ before?: { etag: string | undefined } }} */
+  const sent = {};
   for (let wait = RETRY_MS; ; wait = Math.min(2 * wait, RETRY_MS_MAX)) {
     try {
-      return await attempt(path, file, options);
+      return await attempt(path, file, options, sent);
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof Refusal && error.code === 'PRECONDITION_FAILED') return false;
-      if (error instanceof Refusal && !PASSING.has(error.status)) throw error;
+      if (error instanceof Refusal && error.code === 'PRECONDITION_FAILED') return 'taken';
+      if (!(error instanceof Silence || (error instanceof Refusal && PASSING.has(error.status)))) throw error;
       await checkReadable(file);
       onWait(error instanceof Refusal ? error.message : 'waiting for the connection');
       await pause(wait, signal);
@@ -52,31 +60,46 @@ export async function uploadFile(path, file, options) {
  * @param {string} path
  * @param {File} file
  * @param {Options} options
+ * @param {{ before?: { etag: string | undefined } }} sent
+ * @returns {Promise<Outcome>}
  */
-async function attempt(path, file, { replace, signal, onBytes }) {
+async function attempt(path, file, { replace, signal, onBytes }, sent) {
   const there = await found(path, signal);
-  if (there?.size === file.size && Date.parse(there.mtime) === file.lastModified) return true;
-  if (there !== undefined && !replace) return false;
+  const isAlike =
+    there?.type === 'file' && there.size === file.size && Date.parse(there.mtime) === file.lastModified;
+  // Only the answer to the last attempt was lost.
+  if (isAlike && sent.before !== undefined && sent.before.etag !== there.etag) return 'done';
+  if (there?.type === 'directory') throw new Error('A folder has this name.');
+  if (there !== undefined && !replace) return isAlike ? 'alike' : 'taken';
   const modified = file.lastModified > 0 ? `&modified=${file.lastModified}` : '';
   const url = `/v1/files${path}?parents&inherit${modified}`;
   /** @type {Record<string, string>} */
   const headers = replace ? {} : { 'if-none-match': '*' };
+  // The size of a symbolic link is not that of the file which is replaced.
+  const replacedBytes = there && (there.type === 'file' ? there.size : file.size);
+  const need = { size: file.size, replacedBytes, arrivedBytes: 0 };
+  sent.before ??= { etag: there?.etag };
   if (file.size <= PART_BYTES) {
-    await send(url, file, { headers, signal, onBytes });
-    return true;
+    await ifItFits(path, need, signal, () => send(url, file, { headers, signal, onBytes }));
+    return 'done';
   }
   await checkWritable(path, signal);
   const id = unfinished.idOf(path, file);
-  await sendParts(id, file, signal, onBytes);
-  await ask(`${url}&upload=${id}&size=${file.size}`, { method: 'PUT', headers, signal });
+  /** @type {{ parts: Part[] }} */
+  const { parts } = await ask(`/v1/uploads/${id}`, { signal });
+  const arrivedBytes = parts.reduce((sum, { size }) => sum + size, 0);
+  await ifItFits(path, { ...need, arrivedBytes }, signal, async () => {
+    await sendParts(id, file, parts, { signal, onBytes });
+    await ask(`${url}&upload=${id}&size=${file.size}`, { method: 'PUT', headers, signal });
+  });
   unfinished.remove(id);
-  return true;
+  return 'done';
 }
 
 /**
  * @param {string} path
  * @param {AbortSignal} signal
- * @returns {Promise<{ size: number, mtime: string } | undefined>}
+ * @returns {Promise<Stat | undefined>}
  */
 async function found(path, signal) {
   try {
@@ -106,12 +129,10 @@ const newId = () =>
  * Sends the parts that the gateway does not have yet.
  * @param {string} id
  * @param {File} file
- * @param {AbortSignal} signal
- * @param {(sent: number) => void} onBytes
+ * @param {Part[]} parts those that it has
+ * @param {Pick<Options, 'signal' | 'onBytes'>} options
  */
-async function sendParts(id, file, signal, onBytes) {
-  /** @type {{ parts: { offset: number, size: number }[] }} */
-  const { parts } = await ask(`/v1/uploads/${id}`, { signal });
+async function sendParts(id, file, parts, { signal, onBytes }) {
   const arrived = new Map(parts.map(({ offset, size }) => [offset, size]));
   const step = PART_BYTES * Math.ceil(file.size / PARTS_MAX / PART_BYTES);
   for (let offset = 0; offset < file.size; offset += step) {
@@ -136,14 +157,17 @@ function send(url, body, { headers, signal, onBytes }) {
   const request = new XMLHttpRequest();
   const abort = () => request.abort();
   signal.addEventListener('abort', abort);
+  const limit = limitSilence('transfer', abort);
   return new Promise((resolve, reject) => {
     request.upload.addEventListener('progress', ({ loaded }) => onBytes(loaded));
+    request.upload.addEventListener('progress', limit.heard);
+    request.addEventListener('loadend', limit.done);
     request.addEventListener('load', () => {
       if (request.status < 300) resolve();
       else reject(new Refusal(request.status, parsed(request.responseText)));
     });
-    request.addEventListener('error', () => reject(new Error('the connection was lost')));
-    request.addEventListener('abort', () => reject(new Error('canceled')));
+    request.addEventListener('error', () => reject(new Silence()));
+    request.addEventListener('abort', () => reject(new Silence()));
     request.addEventListener('loadend', () => signal.removeEventListener('abort', abort));
     request.open('PUT', url);
     for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
@@ -169,7 +193,7 @@ async function checkReadable(file) {
     .slice(0, 1)
     .arrayBuffer()
     .catch(() => {
-      throw new Error('the file was changed or removed on this device');
+      throw new Error('The file was changed or removed on this device.');
     });
 }
 

@@ -1,9 +1,22 @@
 // @ts-check
 import { me } from './account.js';
-import { byId, bytes, decodeText, encodeText, folderOf, make, nameIn, plainButton, question } from './dom.js';
+import {
+  byId,
+  bytes,
+  counted,
+  decodeText,
+  encodeText,
+  folderOf,
+  make,
+  nameIn,
+  plainButton,
+  question,
+  say,
+} from './dom.js';
 import { chosen, dropped } from './picked.js';
 import { ask, messageOf, Refusal } from './requests.js';
 import { unfinished, uploadFile } from './upload-file.js';
+import { NoRoom } from './upload-room.js';
 
 /** Files that are sent at the same time. A browser opens six connections, and the page needs some. */
 const AT_ONCE = 3;
@@ -20,6 +33,8 @@ let waiting = [];
 const running = new Set();
 /** Uploads whose names are taken. @type {Upload[]} */
 let taken = [];
+/** Uploads whose names have a file of the same size and time. @type {Upload[]} */
+let alike = [];
 /** Of the uploads since the list was last empty. */
 let sums = { files: 0, bytes: 0, doneFiles: 0, doneBytes: 0, startMs: 0 };
 /** Called when files have arrived. */
@@ -85,12 +100,15 @@ async function run(upload) {
     figure.textContent = reason;
   };
   try {
-    if (!(await uploadFile(path, file, { replace, signal, onBytes, onWait }))) taken.push(upload);
+    const outcome = await uploadFile(path, file, { replace, signal, onBytes, onWait });
+    if (outcome === 'taken') taken.push(upload);
+    if (outcome === 'alike') alike.push(upload);
   } catch (error) {
-    if (!signal.aborted) showFailure(path, await explained(error, upload), () => again(upload));
+    if (!signal.aborted) showFailure(path, error, () => again(upload));
     const left = unfinished.list().find((one) => one.path === path);
     // Parts count for the quota of their owner, who cannot see them.
-    const isOver = signal.aborted || (error instanceof Refusal && error.code === 'EDQUOT');
+    const isOver =
+      signal.aborted || error instanceof NoRoom || (error instanceof Refusal && error.code === 'EDQUOT');
     if (isOver && left !== undefined) await unfinished.discard(left.id).catch(() => undefined);
   }
   row.remove();
@@ -101,18 +119,6 @@ async function run(upload) {
   if (running.size === 0) await finish();
 }
 
-/**
- * Tells of a full quota how much room is left.
- * @param {unknown} error
- * @param {Upload} upload
- */
-async function explained(error, { path, file }) {
-  if (!(error instanceof Refusal) || error.code !== 'EDQUOT') return error;
-  const room = await ask(`/v1/quota${folderOf(path)}`).catch(() => undefined);
-  if (room === undefined || room.freeBytes >= file.size) return error;
-  return `does not fit into the quota: it needs ${bytes(file.size)}, and ${bytes(room.freeBytes)} are free.`;
-}
-
 /** @param {Upload} upload */
 function again({ path, file, replace }) {
   waiting.push({ path, file, replace, sent: 0, stop: new AbortController() });
@@ -121,9 +127,37 @@ function again({ path, file, replace }) {
   fill();
 }
 
+/**
+ * A folder that is uploaded again need not be sent again. But size and time do not prove that the
+ * content is equal, so the user decides.
+ * @param {Upload[]} these
+ */
+function showAlike(these) {
+  const [first] = these;
+  if (first === undefined) return;
+  const isOne = these.length === 1;
+  const what = isOne ? first.path : counted(these.length, 'file');
+  const text = isOne
+    ? 'Not sent: a file of this name, size and time is there already.'
+    : 'Not sent: files of these names, sizes and times are there already.';
+  const replace = () => {
+    for (const upload of these) again({ ...upload, replace: true });
+  };
+  const row = note(what, text, [
+    plainButton('Replace anyway', what, replace),
+    plainButton('Dismiss', what, () => {}),
+  ]);
+  if (isOne) return;
+  const names = make('ul', { tabindex: '0', 'aria-label': 'Files that were not sent' });
+  for (const { path } of these) names.append(make('li', {}, decodeText(path)));
+  row.append(make('details', {}, make('summary', {}, 'Which files?'), names));
+}
+
 /** Shows the new files, and asks once for all names that are taken. */
 async function finish() {
   changed();
+  showAlike(alike);
+  alike = [];
   const these = taken;
   taken = [];
   if (these.length === 0) return;
@@ -177,6 +211,7 @@ function note(path, text, buttons) {
   for (const one of buttons) one.addEventListener('click', showList);
   byId('transfers-list').append(row);
   showList();
+  return row;
 }
 
 /**
@@ -225,8 +260,14 @@ export function startUploads(view) {
   section.addEventListener('drop', async (event) => {
     event.preventDefault();
     section.classList.remove('dropping');
-    if (isFixed()) return;
-    if (event.dataTransfer !== null) await add(view.folder(), await dropped(event.dataTransfer));
+    if (isFixed() || event.dataTransfer === null) return;
+    const folder = view.folder();
+    /** @type {string[]} */
+    const unread = [];
+    const picked = await dropped(event.dataTransfer, (names) => unread.push(names.join('/')));
+    if (unread.length > 0)
+      say('The browser cannot read these files or folders, so they are not uploaded:', unread);
+    await add(folder, picked);
   });
   addEventListener('beforeunload', (event) => {
     if (running.size > 0 && !me.isLeaving) event.preventDefault();

@@ -6,10 +6,9 @@ import {
   bytes,
   cell,
   counted,
-  encodeText,
   make,
+  markOld,
   note,
-  say,
   showCrumbs,
   showTiles,
   tableRow,
@@ -21,7 +20,7 @@ import { fullness, gauge } from './room.js';
 
 /**
  * The parts of `GET /v1/usage/PATH` that the page shows.
- * @typedef {import('./room.js').Quota & { id: number, name?: string | null, fromDefault?: string[] }} Row
+ * @typedef {import('./room.js').Quota & { id: number, name?: string | null, encoded?: string | null, fromDefault?: string[] }} Row
  * @typedef {{ entries: Row[], count: number, total: Row | null, silentClients: number }} List
  * @typedef {{
  *   users: List, groups: List, directories: List, quotas: Row[],
@@ -35,12 +34,22 @@ const QUOTAS_MAX = 100;
 let folder = '/';
 /** Ends the last request. */
 let loading = new AbortController();
+/** When the shown figures arrived. @type {number | undefined} */
+let shownMs;
 
 /**
  * An answer makes all mounts send their changes. So the view does not refresh by itself.
  * @param {string} path
  */
 export async function showUsage(path) {
+  const view = byId('usage');
+  if (path !== folder || shownMs === undefined) {
+    showRows('by-folder', [], 'Loading …');
+    byId('by-folder-note').textContent = '';
+    showTiles('usage-summary', []);
+  }
+  // On the way from folder to folder, a line at the top would make the tables jump.
+  if (path === folder || shownMs === undefined) markOld(view, 'Loading …', shownMs);
   folder = path;
   loading.abort();
   loading = new AbortController();
@@ -48,10 +57,12 @@ export async function showUsage(path) {
   showCrumbs('usage-crumbs', folder, (each) => `#usage${each}`);
   try {
     show(await ask(`/v1/usage${folder}`, { signal }));
+    shownMs = Date.now();
+    markOld(view, '');
   } catch (error) {
     if (signal.aborted) return;
-    showRows('by-folder', []);
-    say(messageOf(error));
+    showRows('by-folder', [], messageOf(error));
+    markOld(view, messageOf(error), shownMs);
   }
 }
 
@@ -79,7 +90,13 @@ function show({ users, groups, directories, quotas, defaultQuota }) {
   ]);
   showList('by-user', users, ownerOf, 'Nobody has files.');
   showList('by-group', groups, ownerOf, 'No group has files.');
-  showList('by-folder', directories, (row) => folderOf(row, true), 'There are no folders in this one.');
+  showList(
+    'by-folder',
+    directories,
+    (row) => folderOf(row, true),
+    'This folder is empty.',
+    restOf(directories),
+  );
   const ofFolders = quotas
     .filter(({ type }) => type === 'directory')
     .sort((a, b) => (fullness(b)?.share ?? 0) - (fullness(a)?.share ?? 0));
@@ -95,11 +112,33 @@ const ownerOf = ({ type, id, name }) =>
  * @param {Row} row
  * @param {boolean} isShort only its last name
  */
-function folderOf({ id, path }, isShort) {
-  if (path === null) return [`inode ${id}`];
+function folderOf({ path, encoded }, isShort) {
+  if (path === null) return ['A folder whose path was not found'];
+  if (!encoded) return [path];
   const names = path.split('/').filter((name) => name !== '');
-  const href = `#usage${['', ...names.map(encodeText), ''].join('/')}`;
+  const href = `#usage${encoded.replace(/\/?$/, '/')}`;
   return [make('a', { href }, isShort ? (names.at(-1) ?? path) : path)];
+}
+
+/**
+ * A row for what the listed folders lack of the total, with the way to those files.
+ * @param {List} directories
+ */
+function restOf({ entries, count, total }) {
+  const usedBytes = entries.reduce((rest, row) => rest - row.usedBytes, total?.usedBytes ?? 0);
+  // The files of a folder count its subfolders, but not itself.
+  const usedFiles = entries.reduce((rest, row) => rest - row.usedFiles - 1, total?.usedFiles ?? 0);
+  if (usedBytes <= 0 && usedFiles <= 0) return [];
+  const more = count > entries.length ? `, and ${counted(count - entries.length, 'smaller folder')}` : '';
+  const link = make('a', { href: `#${folder}?largest` }, `Files directly in this folder${more}`);
+  return [
+    tableRow(
+      make('th', { scope: 'row', class: 'long' }, link),
+      number(bytes(Math.max(0, usedBytes))),
+      cell('none measured', ...note('none')),
+      number(Math.max(0, usedFiles).toLocaleString('en')),
+    ),
+  ];
 }
 
 /**
@@ -107,8 +146,9 @@ function folderOf({ id, path }, isShort) {
  * @param {Pick<List, 'entries' | 'count'>} list
  * @param {(row: Row) => (Node | string)[]} headOf
  * @param {string} nothing
+ * @param {HTMLTableRowElement[]} [more] rows at the end
  */
-function showList(id, { entries, count }, headOf, nothing) {
+function showList(id, { entries, count }, headOf, nothing, more = []) {
   const rows = entries.map((row) =>
     tableRow(
       make('th', { scope: 'row', class: 'long' }, ...headOf(row)),
@@ -117,7 +157,7 @@ function showList(id, { entries, count }, headOf, nothing) {
       number(row.usedFiles.toLocaleString('en')),
     ),
   );
-  showRows(id, rows, nothing);
+  showRows(id, [...rows, ...more], nothing);
   byId(`${id}-note`).textContent =
     count > rows.length ? `These are the first ${rows.length} of ${count}.` : '';
 }
@@ -131,8 +171,5 @@ function quotaCell(row) {
 }
 
 export function startUsage() {
-  byId('usage-refresh').addEventListener('click', () => {
-    say('');
-    showUsage(folder);
-  });
+  byId('usage-refresh').addEventListener('click', () => showUsage(folder));
 }

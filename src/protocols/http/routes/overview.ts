@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { find } from '../../../client/files/resolve.ts';
@@ -5,9 +6,11 @@ import { clientRoot } from '../../../client/files/tree.ts';
 import { QuotaKind, type QuotaStatus } from '../../../gen/ringfs/v1/usage.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
+import { EncodedPaths } from '../encoded-paths.ts';
 import { GatewayError } from '../errors.ts';
 import { isAdministrator } from '../login.ts';
-import type { Overview } from '../overview.ts';
+import { newOwner } from '../new-owner.ts';
+import type { Overview, UsageRow } from '../overview.ts';
 import type { Handler } from '../past.ts';
 import { encodePath, parsePath } from '../path.ts';
 import { json } from '../replies.ts';
@@ -17,17 +20,14 @@ export const overviewRoutes = (overview: Overview): readonly (readonly [string, 
   ['/v1/quota/', (context, request) => showQuota(overview, context, request)],
   ['/v1/clients', forAdministrators(() => overview.clients())],
   ['/v1/backups', forAdministrators(() => overview.backups())],
-  [
-    '/v1/usage/',
-    forAdministrators(({ rest, signal }) => overview.usage(bytesOfNames(parsePath(rest).names), signal)),
-  ],
+  ['/v1/usage/', forAdministrators((request, context) => usageOf(overview, context, request))],
 ];
 
 const forAdministrators =
-  (answer: (request: HttpRequest) => Promise<object>): Handler =>
+  (answer: (request: HttpRequest, context: GatewayContext) => Promise<object>): Handler =>
   async (context, request) => {
     requireAdministrator(context);
-    return json(200, await answer(request));
+    return json(200, await answer(request, context));
   };
 
 /** Without a login, the key of the gateway decides. Throws FORBIDDEN. */
@@ -37,21 +37,37 @@ export function requireAdministrator({ login, identity }: GatewayContext): void 
   throw new GatewayError('FORBIDDEN', reason);
 }
 
+/** GET /v1/usage/PATH. Each directory also has its `encoded` path, with which it can be opened. */
+async function usageOf(
+  overview: Overview,
+  { tree }: GatewayContext,
+  { rest, signal }: HttpRequest,
+): Promise<object> {
+  const usage = await overview.usage(bytesOfNames(parsePath(rest).names), signal);
+  const paths = new EncodedPaths(tree.meta, signal);
+  const encoded = (rows: readonly UsageRow[]): Promise<object[]> =>
+    Promise.all(rows.map(async (row) => ({ ...row, encoded: await paths.of(row) })));
+  const directories = { ...usage.directories, entries: await encoded(usage.directories.entries) };
+  return { ...usage, directories, quotas: await encoded(usage.quotas) };
+}
+
 /**
  * GET /v1/quota/PATH: the quotas that limit this client in a directory. It is told nothing of other
  * users, of groups, or of directories above its own. These only lower `freeBytes`, as in `df`.
+ * With `?inherit`, the free room is that of the owner whom an upload with `?inherit` would get.
  */
 async function showQuota(
   overview: Overview,
   context: GatewayContext,
-  { rest, signal }: HttpRequest,
+  request: HttpRequest,
 ): Promise<HttpReply> {
-  const { tree, caller, login } = context;
+  const { rest, signal } = request;
+  const { tree, login } = context;
   const root = tree.root ?? clientRoot(tree.meta);
   const names: Uint8Array[] = [];
   const path = { ...parsePath(rest), directory: true };
   const { attr } = await find(tree, path, { followLast: true, names }, signal);
-  const { uid, gid } = caller;
+  const { uid, gid } = await newOwner(context, { names: [...names, EMPTY_BYTES], directory: false }, request);
   const [paths, ofDirectories, [ofUser], space, top] = await Promise.all([
     pathsOnTheWay(context, root, names, signal),
     overview.quotasOver({ kind: QuotaKind.DIRECTORY, id: attr.ino }, signal),
@@ -70,6 +86,7 @@ async function showQuota(
     quotas: quotas.filter(({ bytes, files }) => bytes !== null || files !== null),
     usedBytes: ofUser?.usedBytes ?? top?.usages[0]?.bytes ?? null,
     freeBytes: space.availableBytes,
+    freeFiles: space.inodesFree ?? null,
   });
 }
 

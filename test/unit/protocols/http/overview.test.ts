@@ -27,7 +27,7 @@ describe('what a gateway tells of its users', () => {
     quotasOver: (target) => history.meta.quotas.applyingTo(target),
     statfs: (place) => history.meta.statfs(undefined, place),
     clients: async () => ({}),
-    usage: async () => ({}),
+    usage: async () => ({ directories: { entries: [] }, quotas: [] }),
     backups: async () => ({}),
   };
   const as = (name: string, method = 'GET') => ({ method, headers: { authorization: `Bearer ${name}` } });
@@ -118,6 +118,7 @@ describe('what a gateway tells of its users', () => {
       ],
       usedBytes: 100,
       freeBytes: 200,
+      freeFiles: 47,
     });
     const { quotas: all } = await gateway.json<{ quotas: { path: string }[] }>(
       '/v1/quota/home/alice',
