@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { useAdministratorKeys } from '../admin/discovery/keys.ts';
-import { ClusterKey, isClusterKey } from '../io/tls/cluster-key.ts';
 import { readKeyFile } from '../io/tls/key-ring.ts';
 import { CliError } from '../text/cli-error.ts';
 import { KEY_VARIABLE } from '../text/settings.ts';
@@ -27,12 +26,10 @@ export function findOldKey(named: string | undefined): OldKey | undefined {
     throw new CliError(`${file} is the key of a client`, `name a copy of ${place} from a server`);
   }
   const text = readKeyFile(file);
-  const lines = text.split('\n').filter(isClusterKey);
-  const fingerprints = lines.map((line) => ClusterKey.parse(line).fingerprint);
   return {
     file,
     text,
-    fingerprints,
+    fingerprints: keys.clusterKey.fingerprints,
     hasContentKey: keys.contentKey !== undefined,
     isInPlace: isAt(place, text),
   };

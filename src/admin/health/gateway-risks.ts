@@ -16,9 +16,13 @@ export const holderOf = ({ gateway }: ServerReport, servers: readonly ServerRepo
     ? servers.find((other) => runs(other) && other.gateway?.url === gateway.url)?.id
     : undefined;
 
+/** The servers whose gateway has failed for another reason than a neighbour's hold on the port. */
+export const unableToServe = (servers: readonly ServerReport[]): ServerReport[] =>
+  servers.filter((each) => each.gateway?.state === 'failed' && !holderOf(each, servers));
+
 /** The risks of the gateway that `ringfs gateway enable` has turned on. */
 export function gatewayRisks(servers: readonly ServerReport[], leader: ServerReport): Finding[] {
-  const failed = servers.filter((each) => each.gateway?.state === 'failed' && !holderOf(each, servers));
+  const failed = unableToServe(servers);
   const risks = failed.map(({ id, gateway }) =>
     about(
       `${id} gateway`,

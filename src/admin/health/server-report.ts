@@ -56,8 +56,9 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly tiers?: readonly TierReport[] | undefined;
   /** The same. Absent if the cluster has no part in a mirror. */
   readonly mirror?: MirrorReport | undefined;
-  /** The same. The newest complete backup of each directory. Absent below level 6. */
+  /** The same. The scheduled backups. */
   readonly backups?: BackupsShown | undefined;
+  /** The same. The newest complete backup of each directory. Absent below level 6. */
   readonly lastBackups?: readonly LastBackup[] | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;

@@ -4,7 +4,7 @@ import { awaitServers, isPending } from '../../admin/gateway/await-servers.ts';
 import { GATEWAY } from '../../admin/gateway/gateway-setting.ts';
 import { enabledSettings, type GatewayChange, lockedError } from '../../admin/gateway/next-settings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
-import { CONTENT_KEY_ADVICE, holderOf } from '../../admin/health/gateway-risks.ts';
+import { CONTENT_KEY_ADVICE, holderOf, unableToServe } from '../../admin/health/gateway-risks.ts';
 import { processWrap } from '../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../admin/settings/setting-store.ts';
 import { msOfInstant } from '../../base/instant.ts';
@@ -153,7 +153,7 @@ export async function runGatewayEnable(flags: GatewayEnableFlags): Promise<void>
     state: {},
   }));
   const servers = await settle(flags);
-  const failed = servers.filter((each) => each.gateway?.state === 'failed' && !holderOf(each, servers));
+  const failed = unableToServe(servers);
   if (failed.length === 0 && servers.some(({ gateway }) => gateway?.state === 'serving')) return;
   throw new CliError(
     `the settings are stored, but ${failed.map(({ id }) => id).join(', ') || 'the servers'} cannot serve the gateway`,

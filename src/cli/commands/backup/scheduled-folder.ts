@@ -1,10 +1,7 @@
 import { ringfsMountOf } from '../../../../mount/local-mounts.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
-import { isWithin } from '../../../base/is-within.ts';
+import { hiddenFolderOf } from '../../../setup/layout.ts';
 import { real } from './unmounted-disk.ts';
-
-/** The unit of a server hides these. */
-const HIDDEN = ['/home', '/root', '/tmp', '/var/tmp', '/run/user'];
 
 /** Throws BackupError for a folder whose backups would protect nothing. */
 export function checkScheduledFolder(folder: string, mounts?: string): void {
@@ -18,6 +15,6 @@ export function checkScheduledFolder(folder: string, mounts?: string): void {
 
 /** Why a server may not find a folder that this command has just used. */
 export function hiddenAdvice(folder: string): string | undefined {
-  const top = HIDDEN.find((each) => isWithin(real(folder), each));
+  const top = hiddenFolderOf(real(folder));
   return top && `a server under systemd does not see ${top}; name a directory such as /backup/ringfs`;
 }
