@@ -216,6 +216,11 @@ for (const width of [1280, 390]) {
       await see('“f3”: The servers cannot do this at the moment.');
       await look('failures');
       assert.deepEqual(fs.readdirSync(cluster.path(top, 'sweep')).sort(), ['f1', 'f2', 'f3']);
+      await page.route(/sweep\/f1$/, (route) => route.abort());
+      await page.check('#select-all');
+      await page.click('#delete');
+      await page.click('#ask-confirm');
+      await see('may or may not have been made. It was stopped, and 2 of 3 entries are untouched.');
     });
 
     it('refuses a blank name, and moves to a folder that is typed without a path', async () => {

@@ -116,6 +116,24 @@ describe('the web page', () => {
     await row('late.txt').waitFor();
   });
 
+  it('begins an upload again that is stuck, and knows its own file after a lost answer', async () => {
+    const url = '**/v1/files/stuck.txt?*';
+    let tries = 0;
+    await page.route(url, async (route) => {
+      if (++tries === 1) return;
+      const { pathname, search } = new URL(route.request().url());
+      await fixture.ask(`${pathname}${search}`, { method: 'PUT', body: 'late' });
+      await route.abort();
+    });
+    await page.clock.install();
+    await show();
+    await page.setInputFiles('#upload-files-input', local('stuck.txt', 'late'));
+    await until('the upload has begun', () => tries === 1);
+    await page.clock.runFor(121_000);
+    await page.locator('#transfers').waitFor({ state: 'hidden' });
+    assert.deepEqual([tries, await fixture.otherReads('stuck.txt')], [2, 'late']);
+  });
+
   it('removes the parts of an upload that is cancelled', async () => {
     await page.route(`**/v1/uploads/*/${PART}`, (route) => route.abort());
     await show();
