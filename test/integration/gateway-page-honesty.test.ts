@@ -114,7 +114,7 @@ for (const width of [1280, 390]) {
       page.on('pageerror', (error) => complaints.push(error.message));
       await page.clock.install();
     });
-    // Requests may slip through while the browser begins to intercept, so it does that from the start.
+    // Requests may slip through while the browser begins to intercept, so that begins early.
     beforeEach(() => page.route('**/never', (route) => route.abort()));
     afterEach(async () => {
       await page.unrouteAll();
@@ -137,8 +137,9 @@ for (const width of [1280, 390]) {
       await look('alike');
       await button('Replace anyway 2 files').click();
       await page.locator('#transfers').waitFor({ state: 'hidden' });
-      for (const name of ['a', 'b'])
+      for (const name of ['a', 'b']) {
         assert.equal(fs.readFileSync(cluster.path(top, 'alike', name), 'utf8'), 'new');
+      }
     });
 
     it('refuses an upload that cannot fit before it is sent, and follows the space', async () => {

@@ -188,7 +188,7 @@ describe('the web page with logins', () => {
     }
   });
 
-  for (const screen of SCREENS)
+  for (const screen of SCREENS) {
     it(`shows no file after a logout, neither on Back nor in another tab, at ${screen[0]} pixels`, async (t) => {
       const url = `${base}/v1/files/diary.txt`;
       const headers = { authorization: `Bearer ${tokens.alice}` };
@@ -216,6 +216,7 @@ describe('the web page with logins', () => {
       await page.getByLabel('Token').waitFor();
       assert.equal(await page.locator('#entries tr').count(), 0);
     });
+  }
 
   it('asks for a token again if Back restores it after the login has ended', async (t) => {
     const page = await logIn(t, 'alice');

@@ -9,7 +9,7 @@ import { encodePath } from './path.ts';
 
 /**
  * Finds the encoded paths of directories that the cluster names by inode and text. The text has
- * U+FFFD for bytes that are no UTF-8. Only then are the directories above listed, each of them once.
+ * U+FFFD for bytes that are no UTF-8. Only then are the directories above listed, each once.
  */
 export class EncodedPaths {
   readonly #meta: TreeMeta;

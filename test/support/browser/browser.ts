@@ -16,8 +16,9 @@ export const launched = (): Promise<Browser> => {
 /** Saves a picture of the page if RINGFS_TEST_SHOTS names a folder. */
 export async function photograph(page: Page, name: string): Promise<void> {
   const folder = process.env['RINGFS_TEST_SHOTS'];
-  if (folder !== undefined)
+  if (folder !== undefined) {
     await page.screenshot({ path: `${folder}/${name}-${page.viewportSize()?.width}.png` });
+  }
 }
 
 /** Asserts that axe finds no fault in what the page shows, and that nothing is too wide. */
