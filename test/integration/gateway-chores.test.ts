@@ -1,19 +1,28 @@
 import assert from 'node:assert/strict';
-import { chownSync, existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
+import { once } from 'node:events';
+import { chownSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
+import type { Browser, Page } from 'playwright-core';
 import { CREDENTIALS_MAX } from '../../src/core/namespace/credentials.ts';
 import { connect } from '../../src/library/index.ts';
+import { assertAccessible, launched, photograph } from '../support/browser/browser.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { succeeds } from '../support/processes/run-ringfs.ts';
-import { TestCluster } from '../support/processes/test-cluster.ts';
+import { TestCluster, until } from '../support/processes/test-cluster.ts';
 
-/** Own tokens and the chores of an administrator, at a real cluster. */
+/** Own tokens and the chores of an administrator, at a real cluster and in a browser. */
 
 useCommandThread();
 
 const MIB = 2 ** 20;
+const SCREENS = [
+  [1280, 'light'],
+  [390, 'dark'],
+] as const;
 
 interface Listed {
   readonly id: string;
@@ -22,6 +31,7 @@ interface Listed {
 
 describe('tokens and chores at a gateway', () => {
   let cluster: TestCluster;
+  let browser: Browser;
   let base: string;
   let s3Port: number;
   let admin: string;
@@ -60,9 +70,12 @@ describe('tokens and chores at a gateway', () => {
       `${s3Port}`,
       '--http-login',
     );
-    admin = await addName('admin', '--root');
+    [admin, browser] = await Promise.all([addName('admin', '--root'), launched()]);
   });
-  after(() => cluster.remove());
+  after(async () => {
+    await browser.close();
+    await cluster.remove();
+  });
 
   it('ends all that a token has made with that token, also by the command', async () => {
     const web = await addPerson('anna');
@@ -159,31 +172,6 @@ describe('tokens and chores at a gateway', () => {
     assert.match(await run('invite', 'list'), /revoked/);
   });
 
-  it('lists quotas beyond a page of the leader, each under its type', async (t) => {
-    const uids = Array.from({ length: 257 }, (_, n) => 200_000 + n);
-    const fs = await connect({
-      servers: cluster.addresses,
-      keyFile: path.join(cluster.data, 'keys/cluster.key'),
-    });
-    await Promise.all(uids.map((uid) => fs.quotas.set({ uid }, { files: 5 })));
-    t.after(async () => {
-      await Promise.all(uids.map((uid) => fs.quotas.set({ uid }, { files: null })));
-      await fs.close();
-    });
-    await call(admin, 'PUT', 'quotas?type=group&name=daemon', { bytes: MIB });
-    const first = await call(admin, 'GET', 'quotas?type=user');
-    const second = await call(admin, 'GET', `quotas?type=user&after=${first.next}`);
-    assert.deepEqual([[...first.quotas, ...second.quotas].map(({ id }) => id), second.next], [uids, null]);
-    assert.deepEqual(
-      (await call(admin, 'GET', 'quotas?type=group')).quotas.map(({ name }: { name: string }) => name),
-      ['daemon'],
-    );
-    assert.equal(
-      (await call(admin, 'PUT', 'quotas?type=directory&name=/absent', { bytes: 1 })).message,
-      'there is no folder /absent',
-    );
-  });
-
   it('names the person at the gateway in the audit log', () => {
     const lines = readFileSync(path.join(cluster.data, 'logs/s1.log'), 'utf8')
       .split('\n')
@@ -205,5 +193,235 @@ describe('tokens and chores at a gateway', () => {
     ]) {
       assert.ok(noted.has(`client ${line}`), line);
     }
+  });
+
+  const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+  const row = (page: Page, table: string, text: string) => page.locator(`#${table} tr`, { hasText: text });
+  const field = (page: Page, name: string) => page.getByRole('textbox', { name, exact: true }).last();
+  const confirm = async (page: Page, words: RegExp, shot?: string): Promise<void> => {
+    await page.locator('#ask[open]').getByText(words).waitFor();
+    if (shot !== undefined) await photograph(page, shot);
+    await page.click('#ask-confirm');
+  };
+  async function look(page: Page, what: string): Promise<void> {
+    await photograph(page, what);
+    await assertAccessible(page, what);
+  }
+
+  async function open(
+    t: TestContext,
+    token: string,
+    view: string,
+    [width, colorScheme]: (typeof SCREENS)[number],
+  ): Promise<Page> {
+    const context = await browser.newContext({ colorScheme, viewport: { width, height: 844 } });
+    const complaints: string[] = [];
+    t.after(async () => {
+      await context.close();
+      assert.deepEqual(complaints, []);
+    });
+    await context.request.post(`${base}/v1/login`, { headers: { authorization: `Bearer ${token}` } });
+    const page = await context.newPage();
+    page.on('pageerror', (error) => complaints.push(error.message));
+    await page.goto(`${base}/#${view}`);
+    return page;
+  }
+
+  for (const screen of SCREENS) {
+    const [width] = screen;
+
+    it(`lets a person connect a device and revoke its token at ${width} pixels`, async (t) => {
+      const name = `gina${width}`;
+      const page = await open(t, await addPerson(name, '--read-only'), 'devices', screen);
+      await button(page, 'New token').click();
+      await page.getByLabel('Which device').fill('Gina’s Mac');
+      await page.keyboard.press('Enter');
+      await page.getByText(/^A label has up to 63 letters/).waitFor();
+      await page.getByLabel('Which device').fill(' my mac ');
+      await page.keyboard.press('Enter');
+      await button(page, 'Copy: Token').click();
+      await page.getByText('Copied.').waitFor();
+      await look(page, 'new-token');
+      const [token = '', user, address = ''] = await Promise.all(
+        ['Token', 'Name', 'Address for WebDAV'].map((each) => field(page, each).inputValue()),
+      );
+      const dav = async (): Promise<number> => {
+        const headers = { authorization: `Basic ${btoa(`${user}:${token}`)}`, depth: '0' };
+        return (await fetch(address, { method: 'PROPFIND', headers })).status;
+      };
+      assert.equal(await dav(), 207);
+      await button(page, 'Done').click();
+      await page.locator('dialog.form').waitFor({ state: 'detached' });
+      assert.ok(!(await page.content()).includes(token));
+      await row(page, 'own-tokens', 'my-mac').getByText('with “web”').waitFor();
+      await photograph(page, 'devices');
+      for (const summary of await page.locator('.way summary').all()) await summary.click();
+      assert.equal(await field(page, 'Endpoint').inputValue(), `http://127.0.0.1:${s3Port}`);
+      assert.equal(
+        await page.getByLabel(/^Or in the Command/).inputValue(),
+        `net use R: ${base}/dav/ /user:${name} * /persistent:yes`,
+      );
+      await look(page, 'devices-steps');
+
+      await button(page, 'Revoke web').click();
+      await confirm(
+        page,
+        /end too: “my-mac”\. You will be logged out\. .*only an administrator/,
+        'revoke-token',
+      );
+      await page.locator('#ask-input[type=password]').waitFor();
+      assert.equal(await dav(), 401);
+    });
+
+    it(`lets an administrator add a person, limit her and revoke her at ${width} pixels`, async (t) => {
+      const [name, uid] = [`hana${width}`, nextUid++];
+      const page = await open(t, admin, 'manage', screen);
+      await button(page, 'Add a person').click();
+      await field(page, 'Name').fill(name);
+      await field(page, 'Quota of her home').fill('1,5');
+      await button(page, 'Add').click();
+      await page.getByText(`The server has no account ${name}`).waitFor();
+      await look(page, 'add-person');
+      await field(page, 'User number (uid)').fill(`${uid}`);
+      await button(page, 'Add').click();
+      const token = await field(page, 'Token').inputValue();
+      await button(page, 'Done').click();
+      await row(page, 'people', name).waitFor();
+      await look(page, 'people');
+      await page.getByRole('searchbox').fill(`${uid}`);
+      await page.getByText('1 of 1', { exact: true }).waitFor();
+      await page.getByRole('link', { name }).click();
+      await row(page, 'person-quotas', `/home/${name}`).getByText('1.5 GiB').waitFor();
+
+      writeFileSync(cluster.path('home', name, 'data'), new Uint8Array(2 * MIB).fill(1), { flush: true });
+      await button(page, `Change the quota of /home/${name}`).click();
+      await field(page, 'Space').fill('1');
+      await page.getByLabel('Unit').selectOption('MiB');
+      await button(page, 'Save').click();
+      await confirm(page, /^This folder has 2\.0 MiB in 1 file already/, 'quota-too-low');
+      await row(page, 'person-quotas', '1.0 MiB').getByText('full').waitFor();
+      await button(page, 'New token').click();
+      await page.getByLabel('Which device').fill('phone');
+      await page.keyboard.press('Enter');
+      const phone = await field(page, 'Token').inputValue();
+      await button(page, 'Done').click();
+      await row(page, 'person-tokens', 'phone').waitFor();
+      await look(page, 'person');
+      await button(page, 'Revoke web').click();
+      await confirm(page, /^Every device that uses “web” will lose access\. No file changes\.$/);
+      await row(page, 'person-tokens', 'web').waitFor({ state: 'detached' });
+      assert.deepEqual([await works(token), await works(phone)], [false, true]);
+      await button(page, 'Revoke all access').click();
+      await confirm(page, /with 1 key or token and 0 shared links\. Files and quotas stay/, 'revoke-person');
+      await page.getByText('No name fits this search.').waitFor();
+      assert.equal(await works(phone), false);
+
+      await page.getByRole('link', { name: 'Quotas' }).click();
+      await button(page, 'Set a quota').click();
+      await page.getByLabel('Quota of a').selectOption('User');
+      await field(page, 'User').fill('bin');
+      await field(page, 'Number of files').fill('1000');
+      await look(page, 'set-quota');
+      await button(page, 'Save').click();
+      await row(page, 'quotas-user', 'user bin').getByText('0 B in 0 files').waitFor();
+      await look(page, 'quotas');
+      assert.match(await run('quota', 'get', '--user', 'bin'), /1000/);
+      await button(page, 'Remove the quota of user bin').click();
+      await confirm(page, /^The limit of 1,000 files ends/);
+      await page.getByText('No user has a quota of its own.').waitFor();
+    });
+  }
+
+  it('shows alerts and backups without their secrets', async (t) => {
+    const hook = createServer((_request, reply) => reply.end());
+    t.after(() => hook.close());
+    await once(hook.listen(0, '127.0.0.1'), 'listening');
+    await run(
+      'alert',
+      'set',
+      '--webhook',
+      `http://127.0.0.1:${(hook.address() as AddressInfo).port}/SECRET`,
+      '--backup-within',
+      '2d',
+    );
+    const [place, password] = [path.join(cluster.data, '../backups'), path.join(cluster.data, '../password')];
+    writeFileSync(password, 'SECRET of the place', { mode: 0o600 });
+    await run(
+      'backup',
+      'schedule',
+      place,
+      '--password-file',
+      password,
+      '--path',
+      '/home/dora',
+      '--verify-days',
+      '0',
+    );
+    await until(
+      'the first backup is made',
+      async () => (await call(admin, 'GET', 'backups')).schedules[0].last,
+    );
+    assert.match(
+      await run('backup', 'schedules'),
+      /with a password\n.*dora each day.*\n.*last one began.*\n.*next one begins at/,
+    );
+    for (const route of ['alerts', 'backups']) {
+      assert.doesNotMatch(JSON.stringify(await call(admin, 'GET', route)), /SECRET/);
+    }
+    assert.ok(!JSON.stringify(await call(admin, 'GET', 'cluster')).includes(place));
+    for (const screen of SCREENS) {
+      const page = await open(t, admin, 'manage/alerts/', screen);
+      await row(page, 'channels', 'Webhook').getByText('127.0.0.1').waitFor();
+      await page
+        .locator('#problems')
+        .getByText(/backup/)
+        .first()
+        .waitFor();
+      await look(page, 'alerts');
+      await page.getByRole('link', { name: 'Backups' }).click();
+      await row(page, 'schedules', place)
+        .filter({ hasText: /with a password.*Done.*in \w/ })
+        .waitFor();
+      await row(page, 'newest-backups', '/home/dora').waitFor();
+      await look(page, 'backups');
+    }
+  });
+
+  it('says in plain words that the clients are old figures', async (t) => {
+    const page = await open(t, admin, 'clients', SCREENS[1]);
+    await row(page, 'sessions', `mount at ${cluster.mount}`).waitFor();
+    const error = { code: 'EAGAIN', message: 'gave up waiting: nothing was tried' };
+    await page.route('**/v1/sessions', (route) => route.fulfill({ status: 503, json: { error } }));
+    await page.getByRole('heading', { name: 'Connected at that time' }).waitFor();
+    await page.getByText(/^These figures are old, from/).waitFor();
+    assert.doesNotMatch(
+      (await page.textContent('#clients')) ?? '',
+      /EAGAIN|was tried|:\d+:gateway|Connected now/,
+    );
+    await photograph(page, 'clients-old');
+    await page.unroute('**/v1/sessions');
+    await page.getByRole('heading', { name: 'Connected now' }).waitFor();
+  });
+
+  it('lists quotas beyond a page of the leader, each under its type', async () => {
+    const uids = Array.from({ length: 257 }, (_, n) => 200_000 + n);
+    const fs = await connect({
+      servers: cluster.addresses,
+      keyFile: path.join(cluster.data, 'keys/cluster.key'),
+    });
+    await Promise.all(uids.map((uid) => fs.quotas.set({ uid }, { files: 5 })));
+    await fs.close();
+    await call(admin, 'PUT', 'quotas?type=group&name=daemon', { bytes: MIB });
+    const first = await call(admin, 'GET', 'quotas?type=user');
+    const second = await call(admin, 'GET', `quotas?type=user&after=${first.next}`);
+    assert.deepEqual([[...first.quotas, ...second.quotas].map(({ id }) => id), second.next], [uids, null]);
+    assert.deepEqual(
+      (await call(admin, 'GET', 'quotas?type=group')).quotas.map(({ name }: { name: string }) => name),
+      ['daemon'],
+    );
+    assert.equal(
+      (await call(admin, 'PUT', 'quotas?type=directory&name=/absent', { bytes: 1 })).message,
+      'there is no folder /absent',
+    );
   });
 });

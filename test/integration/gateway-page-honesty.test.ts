@@ -347,8 +347,8 @@ for (const width of [1280, 390]) {
     it('marks the clients as old while their request waits, and lets a slow request finish', async () => {
       await page.goto(`${base}/#clients`);
       await page.locator('#sessions th').first().waitFor();
-      const waiting = page.waitForRequest('**/v1/clients');
-      const release = await hold('**/v1/clients');
+      const waiting = page.waitForRequest('**/v1/sessions');
+      const release = await hold('**/v1/sessions');
       await page.clock.runFor(3_000);
       await waiting;
       for (let seconds = 0; seconds < 20; seconds += 5) {

@@ -93,8 +93,8 @@ describe('the web page with logins', () => {
       await page.getByRole('link', { name: ODD }).click();
       await page.locator('#room').getByText(`Quota of ${ODD}: nearly full`).waitFor();
       await assertAccessible(page, 'a folder with a quota');
-      assert.deepEqual(await tabs(page), ['Files', 'Links']);
-      for (const view of ['clients', 'usage', 'cluster']) {
+      assert.deepEqual(await tabs(page), ['Files', 'Links', 'Devices']);
+      for (const view of ['manage', 'clients', 'usage', 'cluster']) {
         await page.goto(`${base}/#${view}`);
         await row(page, 'entries', ODD).waitFor();
         assert.ok(await page.locator(`#${view}`).isHidden());
@@ -143,7 +143,15 @@ describe('the web page with logins', () => {
 
     it(`shows an administrator load, usage and quotas at ${screen[0]} pixels`, async (t) => {
       const page = await logIn(t, 'admin', screen);
-      assert.deepEqual(await tabs(page), ['Files', 'Links', 'Clients', 'Usage', 'Cluster']);
+      assert.deepEqual(await tabs(page), [
+        'Files',
+        'Links',
+        'Devices',
+        'Manage',
+        'Clients',
+        'Usage',
+        'Cluster',
+      ]);
       const loop = 'while :; do echo x >> "$0"; sync "$0"; done';
       const writer = spawn('sh', ['-c', loop, cluster.path('home/busy')]);
       t.after(() => writer.kill());
@@ -152,7 +160,6 @@ describe('the web page with logins', () => {
       await busiest.filter({ hasText: /operations? a second.*root\/home/ }).waitFor();
       writer.kill();
       await once(writer, 'close');
-      assert.match((await row(page, 'names', '/home/alice').textContent()) ?? '', /^aliceread, write/);
       await assertAccessible(page, 'clients');
 
       await page.getByRole('link', { name: 'Usage' }).click();
@@ -335,7 +342,7 @@ describe('the web page with logins', () => {
   it('offers a name that may only read no change and no link', async (t) => {
     const page = await logIn(t, 'reader');
     await row(page, 'entries', 'home').getByRole('checkbox').check();
-    assert.deepEqual(await tabs(page), ['Files', 'Cluster']);
+    assert.deepEqual(await tabs(page), ['Files', 'Devices', 'Cluster']);
     const offered = await page
       .locator('#files .head button:visible, #selected button:visible')
       .allTextContents();

@@ -42,6 +42,12 @@ export async function existingClient(name: string, flags: DeskFlags): Promise<Cl
   );
 }
 
+/** The fingerprints of the cluster keys, the newest first. */
+export async function acceptedKeys(flags: DeskFlags): Promise<string[]> {
+  const { keys } = await deskOf(flags).cluster().leaderStatus();
+  return [keys?.fingerprint, keys?.oldFingerprint].flatMap((each) => each ?? []);
+}
+
 /** `text` is its secret, which works once the cluster has `credential`. Throws CliError. */
 export function newCredential(
   name: string,

@@ -1,4 +1,5 @@
 import {
+  acceptedKeys,
   addClientKey,
   addCredential,
   type Client,
@@ -109,12 +110,6 @@ export async function runClientList(name: string | undefined, flags: ClusterFlag
   const advice =
     suspended === 0 ? '' : `; suspended by a recovery: ${suspended}, see: ringfs client resume --help`;
   await print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
-}
-
-/** The fingerprints of the cluster keys, the newest first. */
-async function acceptedKeys(flags: ClusterFlags): Promise<string[]> {
-  const { keys } = await clientOf(flags).leaderStatus();
-  return [keys?.fingerprint, keys?.oldFingerprint].flatMap((each) => each ?? []);
 }
 
 function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: readonly string[]) {

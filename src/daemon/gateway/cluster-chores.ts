@@ -27,7 +27,10 @@ export function clusterChores(
   return {
     people: new ClusterPeople(desk, place),
     quotas: new ClusterQuotas(desk, overview),
-    sessions: async () => ({ sessions: await overview.sessions() }),
+    sessions: async () => ({
+      sessions: await overview.sessions(),
+      isWhole: desk.client.rights === undefined,
+    }),
     async alerts() {
       desk.requireClusterKey('the alerts');
       const now = await report();

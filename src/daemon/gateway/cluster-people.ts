@@ -1,4 +1,5 @@
 import {
+  acceptedKeys,
   addCredential,
   type Client,
   change,
@@ -106,12 +107,11 @@ export class ClusterPeople implements PeopleChores {
     this.#desk.requireClusterKey('keys and tokens');
     return this.#desk.read(async (flags) => {
       const cluster = deskOf(flags).cluster();
-      const [{ rights, connectedKeys }, { links }, { keys }] = await Promise.all([
+      const [{ rights, connectedKeys }, { links }, accepted] = await Promise.all([
         clientNamed(name, flags),
         askForLinks(cluster, { login: { name, keyId: '', remote: '' }, ask: undefined }),
-        cluster.leaderStatus(),
+        acceptedKeys(flags),
       ]);
-      const accepted = [keys?.fingerprint, keys?.oldFingerprint].flatMap((each) => each ?? []);
       const credentials = credentialsOf(rights).map((each) => ({
         id: each.keyId,
         label: each.label,

@@ -2,11 +2,13 @@
 import { me, startAccount } from './account.js';
 import { refreshClients } from './clients.js';
 import { refreshCluster, startCluster } from './cluster.js';
+import { showDevices } from './devices.js';
 import { byId, say } from './dom.js';
 import { showFolder, startFiles } from './files.js';
 import { watchHealth } from './health.js';
 import { showSigns } from './icons.js';
 import { showLinks, startLinks } from './links.js';
+import { showManage } from './manage.js';
 import { showRoom, startRoom } from './room.js';
 import { showUsage, startUsage } from './usage.js';
 
@@ -16,6 +18,8 @@ const HEALTH_INTERVAL_MS = 5_000;
 const views = () => ({
   files: true,
   links: me.hasLinks,
+  devices: true,
+  manage: me.administrator,
   clients: me.administrator,
   usage: me.administrator,
   cluster: me.seesCluster,
@@ -43,6 +47,8 @@ function show() {
   const [path = '/', query] = (place.startsWith('/') ? place : '/').split('?');
   const folder = path.endsWith('/') ? path : `${path}/`;
   if (current === 'links') showLinks();
+  if (current === 'devices') showDevices();
+  if (current === 'manage') showManage(folder);
   if (current === 'usage') showUsage(folder);
   if (current !== 'files') return showRoom('/');
   byId('tab-files', HTMLAnchorElement).href = named === '' && place !== '' ? location.hash : '#/';

@@ -38,7 +38,7 @@ const nameOf = (/** @type {Link} */ { path }) => nameIn(path) || 'All files';
  * Pages over plain HTTP have no `navigator.clipboard`. The older command copies the selection.
  * @param {HTMLInputElement} field
  */
-async function copy(field) {
+export async function copy(field) {
   field.focus();
   field.setSelectionRange(0, field.value.length);
   try {

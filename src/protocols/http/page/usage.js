@@ -101,7 +101,7 @@ function show({ users, groups, directories, quotas, defaultQuota }) {
     .filter(({ type }) => type === 'directory')
     .sort((a, b) => (fullness(b)?.share ?? 0) - (fullness(a)?.share ?? 0));
   const fullest = { entries: ofFolders.slice(0, QUOTAS_MAX), count: ofFolders.length };
-  showList('quotas', fullest, (row) => folderOf(row, false), 'No folder has a quota. See: ringfs quota set');
+  showList('quotas', fullest, (row) => folderOf(row, false), 'No folder has a quota. Set one under Manage.');
 }
 
 /** @param {Row} row */
