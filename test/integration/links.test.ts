@@ -68,6 +68,7 @@ describe('links to files and folders', () => {
     assert.equal((await site.ask(`${folder.url}sub`)).headers['location'], './sub/');
     assert.equal(await statusOf(folder.url.slice(0, -1)), 302);
     assert.equal((await site.ask(`${folder.url}sub/a%20b.txt`)).text, '0123456789');
+    assert.equal((await site.ask(`${folder.url}./sub/a%20b.txt`)).text, '0123456789');
     assert.match((await site.ask(`${folder.url}?zip`)).bytes, /^PK.*sub\/a b\.txt.*0123456789/s);
     for (const method of ['PUT', 'POST', 'DELETE']) assert.equal(await statusOf(file.url, { method }), 405);
     assert.equal(await statusOf('/v1/list/', { token: folder.url.split('/')[2]! }), 401);

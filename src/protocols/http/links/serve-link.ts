@@ -96,7 +96,8 @@ async function serve(
   const top = state && (await targetOf(context.tree, state, signal));
   if (state?.link === undefined || top === undefined) throw ended();
   const { link } = state;
-  const rest = below.join('/');
+  // rclone puts `./` before a name with a colon.
+  const rest = below.filter((part) => part !== '.').join('/');
   const path = parsePath(rest);
   const title = splitNames(link.path).slice(-1);
   const whileReadable = (reply: HttpReply, check: () => Promise<unknown>): HttpReply =>
