@@ -47,6 +47,8 @@ it('a browser lists the folder of a link, plays its sound, and runs none of its 
   }
   const [download] = await Promise.all([page.waitForEvent('download'), page.click('text=a.html')]);
   assert.deepEqual([download.suggestedFilename(), await page.title()], ['a.html', 'pub']);
+  const [zip] = await Promise.all([page.waitForEvent('download'), page.click('text=as ZIP')]);
+  assert.deepEqual([zip.suggestedFilename(), await zip.failure()], ['pub.zip', null]);
   await page.click('text=a.wav');
   await page.waitForURL('**/a.wav');
   await until(
@@ -57,4 +59,8 @@ it('a browser lists the folder of a link, plays its sound, and runs none of its 
     referers.filter((each) => each !== ''),
     [],
   );
+  await tree.remove('/pub', { recursive: true });
+  await page.context().addCookies([{ name: 'ringfs-token', value: token, url: site.origin }]);
+  await page.goto(`${site.origin}/#links`);
+  await page.waitForSelector('#own-links >> text=This link no longer works');
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
 import { forEachLimited } from '../../src/base/async.ts';
 import { READDIR_ENTRIES_MAX } from '../../src/base/limits.ts';
 import { connect, type RingFs } from '../../src/library/index.ts';
@@ -188,7 +189,19 @@ describe('links to files and folders', () => {
     await site.done(`/v1/links?id=${file.id}`, { method: 'DELETE', token: alice });
   });
 
-  it('show each save of their file at once, on every gateway', async () => {
+  it('show each save of their file at once, on every gateway', async (t) => {
+    const credentials = {
+      accessKeyId: 'app',
+      secretAccessKey: await site.token('add', 'app', '--root', '--token'),
+    };
+    const s3 = new S3({
+      endpoint: `http://${site.s3Address}`,
+      region: 'us-east-1',
+      forcePathStyle: true,
+      credentials,
+    });
+    t.after(() => s3.destroy());
+    const object = { Bucket: 'home', Key: 'alice/doc' };
     const [put, doc] = [{ method: 'PUT', token: alice }, '/home/alice/doc'];
     const move = (from: string, to: string) =>
       site.done(`/dav/${from}`, { method: 'MOVE', token: alice, headers: { destination: `/dav/${to}` } });
@@ -200,6 +213,20 @@ describe('links to files and folders', () => {
       page: (body) => site.done('/v1/files/doc', { ...put, body }),
       webdav: (body) => site.done('/dav/doc', { ...put, body }),
       large: (body) => site.done('/dav/doc', { ...put, body: body.padEnd(300_000) }),
+      parts: async (body) => {
+        const id = 'a'.repeat(32);
+        await site.done(`/v1/uploads/${id}/0`, { ...put, body });
+        await site.done(`/v1/files/doc?upload=${id}&size=${body.length}`, put);
+      },
+      s3: (Body) => s3.putObject({ ...object, Body }),
+      multipart: async (Body) => {
+        const upload = { ...object, UploadId: (await s3.createMultipartUpload(object)).UploadId };
+        const { ETag } = await s3.uploadPart({ ...upload, PartNumber: 1, Body });
+        await s3.completeMultipartUpload({
+          ...upload,
+          MultipartUpload: { Parts: [{ PartNumber: 1, ETag }] },
+        });
+      },
       library: (body) => write(doc, body),
       office: async (body) => {
         await site.done('/dav/new.tmp', { ...put, body });

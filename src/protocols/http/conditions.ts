@@ -25,7 +25,7 @@ export const stateOf = (attr: Attr, etag: string = etagOf(attr)): FileState => (
   ctimeSec: attr.ctimeSec,
 });
 
-/** Whether a file may have changed after a time. Its own `Last-Modified` counts as its last change. */
+/** Whether a file may have changed after a time. Its own `Last-Modified` always passes. */
 const isChangedAfter = (sec: number, { mtimeSec, ctimeSec }: FileState): boolean =>
   sec !== mtimeSec && Math.max(mtimeSec, ctimeSec) > sec;
 

@@ -91,8 +91,8 @@ async function writeAll(
     part = new Part(offset, send);
   }
   directory.push(await part.finish());
-  for (const data of [...directory, endRecords(count, totalLength(directory), offset)])
-    await output.write(data);
+  const end = endRecords(count, totalLength(directory), offset);
+  for (const data of [...directory, end]) await output.write(data);
 }
 
 /** Consecutive members of an archive, from `offset` on. */

@@ -87,8 +87,9 @@ describe('GET /v1/archive', () => {
     const { vfs, meta } = fixture.own;
     const directory = (await meta.lookup(ROOT_INO, bytes('linked')))!.ino as Ino;
     const targets = { inside: './sub/x', latest: '../elsewhere', rooted: '/file', round: 'inside/../..' };
-    for (const [name, to] of Object.entries(targets))
+    for (const [name, to] of Object.entries(targets)) {
       await vfs.symlink(ROOT, directory, bytes(name), bytes(to));
+    }
     const list = `import io, sys, zipfile
 z = zipfile.ZipFile(io.BytesIO(sys.stdin.buffer.read()))
 print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist()))`;
