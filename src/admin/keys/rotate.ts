@@ -2,7 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stateOf } from '../../core/namespace/invitations.ts';
-import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import { SETTING_NAMES } from '../../core/namespace/settings.ts';
 import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
@@ -14,6 +14,7 @@ import { didOrWould, numbered } from '../../text/output.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { useAdministratorKeys } from '../discovery/keys.ts';
 import { askForInvitations } from '../invitations/invite.ts';
+import { needLevel } from '../need-level.ts';
 import { newKey, PRIVATE_FILE } from '../new-keys.ts';
 import { reseal } from '../settings/reseal.ts';
 import { rowsAtLeader } from '../settings/setting-store.ts';
@@ -71,9 +72,7 @@ async function allServers(cluster: ClusterClient): Promise<readonly Server[]> {
 /** Throws CliError, KeyError. */
 export async function rotate(rotation: Rotation, flags: RotateFlags): Promise<void> {
   const { cluster, file, say } = rotation;
-  if (knownLevel((await cluster.leaderStatus()).cluster) < LEVEL.keyIssuers) {
-    throw new CliError(`this command needs cluster level ${LEVEL.keyIssuers}`, 'run: ringfs cluster upgrade');
-  }
+  needLevel((await cluster.leaderStatus()).cluster, LEVEL.keyIssuers, 'this command needs');
   const servers = await allServers(cluster);
   const [own, draft] = [keyIn(file), draftIn(file)];
   const { old, next } = replacementOf({ file, own: own.fingerprints, draft: draft?.fingerprint, servers });

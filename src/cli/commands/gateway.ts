@@ -5,6 +5,7 @@ import { GATEWAY } from '../../admin/gateway/gateway-setting.ts';
 import { enabledSettings, type GatewayChange, lockedError } from '../../admin/gateway/next-settings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { CONTENT_KEY_ADVICE, holderOf, unableToServe } from '../../admin/health/gateway-risks.ts';
+import { needLevel } from '../../admin/need-level.ts';
 import { processWrap } from '../../admin/settings/process-wrap.ts';
 import { rowsAtLeader, SettingStore } from '../../admin/settings/setting-store.ts';
 import { msOfInstant } from '../../base/instant.ts';
@@ -99,10 +100,7 @@ function changeOf({ port, names, cert, certKey, newAuthority }: GatewayEnableFla
 /** Throws CliError if no server could serve. */
 function checkCluster(servers: readonly ServerReport[], port: number): void {
   const leader = servers.find(({ raft }) => raft?.role === 'leader');
-  if ((leader?.cluster?.level ?? LEVEL.settings) < LEVEL.settings) {
-    const hint = 'upgrade all servers, and then run: ringfs cluster upgrade';
-    throw new CliError(`the gateway of a cluster needs level ${LEVEL.settings}`, hint);
-  }
+  if (leader?.cluster !== undefined) needLevel(leader.cluster, LEVEL.settings, 'the gateway needs');
   const needed = leader?.gateway?.neededContentKey;
   if (needed !== undefined && !servers.some(({ gateway }) => gateway?.ownContentKey === needed)) {
     throw new CliError(

@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
+import { needLevel } from '../../admin/need-level.ts';
 import { instantOfMs, utcText } from '../../base/instant.ts';
 import { GapsError } from '../../client/tree/restore/survey.ts';
 import { identityOfClient } from '../../core/access/person.ts';
@@ -80,17 +81,11 @@ async function startFor(
     { ...flags, at },
   );
   // A leader of release 0.4 would ignore the start.
-  if (
-    start === undefined ||
-    knownLevel((await clientOf(flags).leaderStatus()).cluster) >= LEVEL.scheduleStarts
-  ) {
-    return start;
-  }
-  if (!namesStart({ ...flags, at })) return undefined;
-  throw new CliError(
-    `a time of day needs cluster level ${LEVEL.scheduleStarts}`,
-    'run: ringfs cluster upgrade',
-  );
+  if (start === undefined) return undefined;
+  const { cluster } = await clientOf(flags).leaderStatus();
+  if (knownLevel(cluster) < LEVEL.scheduleStarts && !namesStart({ ...flags, at })) return undefined;
+  needLevel(cluster, LEVEL.scheduleStarts, 'a time of day needs');
+  return start;
 }
 
 export async function runList(flags: FileFlags): Promise<void> {

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { clientOf } from '../../../admin/discovery/find-servers.ts';
 import { withFiles } from '../../../admin/file-session.ts';
 import { failuresText } from '../../../admin/health/backup-report.ts';
+import { needLevel } from '../../../admin/need-level.ts';
 import { recordOf, type StoredBackups, withRecord } from '../../../admin/settings/backup-schedules.ts';
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
 import { planText } from '../../../admin/settings/schedule-report.ts';
@@ -10,7 +11,7 @@ import { BackupError } from '../../../backup/backup-error.ts';
 import type { Backup } from '../../../backup/manifests.ts';
 import { claim, unclaim } from '../../../backup/marker.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
-import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import { BACKUP_SCHEDULES_MAX, SCHEDULE_DEFAULTS } from '../../../core/rules/backup-schedules.ts';
 import { BACKUP_CHECK_MS_MAX } from '../../../daemon/limits.ts';
 import type {
@@ -137,12 +138,7 @@ function othersThan(place: string, { settings }: StoredBackups): BackupSchedule[
 function preparePlace(flags: Settings, isScheduled: boolean): Promise<{ removed: Backup[]; isNew: boolean }> {
   return withFiles(flags, ({ client }) =>
     withPlace(flags.place, flags, async (place) => {
-      if (knownLevel(client.meta.stamp) < LEVEL.settings) {
-        throw new CliError(
-          `scheduled backups need cluster level ${LEVEL.settings}`,
-          'run: ringfs cluster upgrade',
-        );
-      }
+      needLevel(client.meta.stamp, LEVEL.settings, 'scheduled backups need');
       if (place.folder !== undefined) checkScheduledFolder(place.folder);
       const isNew = !(await checkPlace(place, flags));
       if (isNew && isScheduled) {
