@@ -30,11 +30,13 @@ const common = {
   plugins: [usedCodecsOnly],
 };
 
-// Few processes need the AWS SDK, mail or ZIP, and each start reads the whole program.
+// Few processes need the AWS SDK, mail, ZIP or a directory, and each start reads the whole program.
 const APART = {
   'aws-sdk': 'src/io/objects/aws-sdk.ts',
   'send-mail': 'src/io/notify/send-mail.ts',
   'zip-writer': 'src/protocols/http/zip-writer.ts',
+  'ldap-library': 'src/io/login/ldap-library.ts',
+  'oidc-library': 'src/io/login/oidc-library.ts',
 };
 const largeModulesApart = {
   name: 'large-modules-apart',

@@ -44,6 +44,10 @@ case " $extra " in *' postgresql '*)
   mkdir -p /etc/postgresql-common/createcluster.d
   echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/ringfs-tests.conf ;;
 esac
+case " $extra " in *' slapd '*)
+  # Without a configuration, Debian starts no LDAP server of its own.
+  echo 'slapd slapd/no_configuration boolean true' | debconf-set-selections ;;
+esac
 install_packages $wanted
 # npm needs none of the extra packages, so they are installed beside it. If npm fails, the script
 # still waits for apt-get, whose lock would refuse the next attempt.

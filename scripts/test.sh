@@ -15,6 +15,7 @@ for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python
   command -v "${pair%%:*}" >/dev/null 2>&1 || extra="$extra ${pair##*:}"
 done
 ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || extra="$extra postgresql"
+[ -x /usr/sbin/slapd ] || extra="$extra slapd"
 # Fetches Node.js 26 during the set-up. The call below reports a failure.
 sh scripts/node-version.sh 26 >/dev/null 2>&1 &
 RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }

@@ -239,3 +239,6 @@ export const BYTES_PER_OPERATION: number = 64 * KIB;
 export const LOAD_PLACES_MAX = 32;
 /** Characters of the login that a gateway reports with its load. */
 export const LOGIN_LENGTH_MAX = 256;
+
+/** The longest session of a browser after a login by LDAP or OpenID Connect: 30 days. */
+export const LOGIN_SESSION_SEC_MAX = 2_592_000;

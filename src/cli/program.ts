@@ -18,6 +18,7 @@ import { addFiles } from './definitions/files.ts';
 import { addGateway } from './definitions/gateway.ts';
 import { addHistory, addPurge, addRetention, addWatch } from './definitions/history.ts';
 import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './definitions/lenient.ts';
+import { addLogin } from './definitions/login.ts';
 import { addMeta, addMigrate } from './definitions/meta.ts';
 import { addMirror } from './definitions/mirror.ts';
 import { addMount } from './definitions/mount.ts';
@@ -78,6 +79,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'key',
     'client',
     'gateway',
+    'login',
     'link',
     'quota',
   ],
@@ -136,6 +138,7 @@ export function program(): Command {
   addClient(root);
   addLink(root);
   addGateway(root);
+  addLogin(root);
   addInvite(root);
   addMcp(root);
   addVolume(root);

@@ -123,6 +123,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   upgrade: ['a', 'Admin/Upgrade', []],
   listClients: ['sa', 'Admin/ManageClients', []],
   changeClients: ['a', 'Admin/ManageClients', [0x12, 0]],
+  keepSessions: ['sa', 'Admin/ManageClients', [0xca, 0x08, 0]],
   followAccounts: ['sa', 'Admin/ManageClients', [0xa2, 0x08, 0]],
   changeOnBehalf: ['sa', 'Admin/ManageClients', [0x12, 0, 0xe2, 0x08, 0]],
   manageLinks: ['sa', 'Admin/ManageLinks', []],

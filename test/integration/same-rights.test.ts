@@ -5,6 +5,8 @@ import { S3 } from '@aws-sdk/client-s3';
 import { createClient } from '@redis/client';
 import { seededRandom } from '../../src/base/random.ts';
 import { connect, type RingFs } from '../../src/library/index.ts';
+import { sessionOf, setLogin } from '../support/login/logins.ts';
+import { OpenLdap } from '../support/login/open-ldap.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { PeopleSite } from '../support/processes/people-site.ts';
 import { succeeds } from '../support/processes/run-ringfs.ts';
@@ -34,6 +36,7 @@ describe('a person has the rights that Linux gives her, on real processes', () =
   let site: PeopleSite;
   let files: RingFs;
   let kernel: Kernel;
+  let ldap: OpenLdap;
   const mounts: string[] = [];
   const tally: Tally = new Map();
 
@@ -48,11 +51,26 @@ describe('a person has the rights that Linux gives her, on real processes', () =
     return at;
   }
 
-  async function doorsOf(t: TestContext, person: Person, hasMount: boolean): Promise<Door[]> {
+  /** Her uid and her groups come from OpenLDAP. Returns the token of her session. */
+  async function loggedIn({ name, uid, gid, groups }: Person): Promise<string> {
+    await ldap.addPerson(name, uid, gid);
+    for (const group of groups) await ldap.addGroup(`${name}-${group}`, group, [name]);
+    await setLogin(site, 'ldap', ...ldap.flags());
+    return await sessionOf(site, name);
+  }
+
+  async function doorsOf(
+    t: TestContext,
+    person: Person,
+    hasMount: boolean,
+    isFromDirectory: boolean,
+  ): Promise<Door[]> {
     const { name, uid, gid, groups } = person;
     const key = `${name}.key`;
     const more = groups.length === 0 ? [] : ['--groups', groups.join(',')];
-    site.file(key, await site.ok('client', 'add', name, '--squash', `${uid}:${gid}`, ...more));
+    const session = isFromDirectory ? await loggedIn(person) : undefined;
+    const making = isFromDirectory ? ['key', name] : ['add', name, '--squash', `${uid}:${gid}`, ...more];
+    site.file(key, await site.ok('client', ...making));
     const token = await site.token('token', name);
     await site.answers(200, '/v1/login', { token });
     const port = Number(new URL(site.origin).port);
@@ -72,8 +90,8 @@ describe('a person has the rights that Linux gives her, on real processes', () =
     }).connect();
     t.after(() => redis.destroy());
     return [
-      httpDoor(person, port, token),
-      linkDoor(person, port, token),
+      httpDoor(person, port, session ?? token),
+      linkDoor(person, port, session ?? token),
       davDoor(person, port, token),
       s3Door(person, s3),
       redisDoor(person, (words) => redis.sendCommand(words), files),
@@ -90,6 +108,7 @@ describe('a person has the rights that Linux gives her, on real processes', () =
     site = await PeopleSite.make();
     chmodSync(site.group.root, 0o755);
     await site.start(1);
+    ldap = await OpenLdap.start();
     files = await withKey('cluster.key');
     site.file('machine.key', await site.ok('client', 'add', 'machine'));
     await mounted('machine.key');
@@ -99,13 +118,15 @@ describe('a person has the rights that Linux gives her, on real processes', () =
     await files?.close();
     for (const at of mounts) ringfs('umount', '--force', at);
     await site.close();
+    await ldap?.close();
   });
 
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-    it(`seed ${seed}`, async (t) => {
+    // A directory has each uid only once.
+    it(`seed ${seed}${seed === FIRST_SEED ? ', with people from a directory' : ''}`, async (t) => {
       const doors: Door[] = [];
       for (const person of randomPersons(seededRandom(-seed), `seed${seed}`)) {
-        doors.push(...(await doorsOf(t, person, doors.length === 0)));
+        doors.push(...(await doorsOf(t, person, doors.length === 0, seed === FIRST_SEED)));
       }
       const only = new RegExp(process.env['DOORS'] ?? '');
       await runTrial(

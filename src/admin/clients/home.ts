@@ -5,7 +5,7 @@ import { Files } from '../../client/files/files.ts';
 import type { Grant } from '../../core/access/grant.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
-import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { Quotas } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes } from '../../text/output.ts';
@@ -77,6 +77,29 @@ export async function provideHome(name: string, flags: HomeFlags) {
   const quota = await (desk.session ? furnish(desk.session) : withHints(flags, hints, furnish));
   const token = await loginOf(home, named(clients, name), flags);
   return { name, path, owner: ownerText(owner), quota, token };
+}
+
+/**
+ * The directory and the quota for the first login of a person from a directory. A home that has
+ * files already keeps its limits. Returns the path. Throws CliError, FsError.
+ */
+export async function provideFirstHome(
+  { name, squash }: ClientRights,
+  desk: Desk,
+  bytes: number | undefined,
+): Promise<string> {
+  const [session, path] = [desk.session!, `/home/${name}`];
+  const home = { name, path, owner: squash! };
+  const found = await directoryAt(session, home);
+  if (found === undefined) await makeHome(session, home, desk);
+  else if (found.uid !== home.owner.uid) {
+    throw new CliError(`${path} exists, and belongs to ${ownerText(found)}`);
+  }
+  const quotas = new Quotas(session.client.meta, undefined, desk.cluster().login);
+  if (bytes === undefined || (found?.size ?? 0) > 0) return path;
+  const [own] = await quotas.get({ path });
+  if ((own.bytes ?? own.files) === null) await quotas.set({ path }, { bytes });
+  return path;
 }
 
 /** Throws CliError. */

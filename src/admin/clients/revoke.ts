@@ -12,7 +12,12 @@ export interface Ended {
   /** The labels of its keys and tokens. */
   readonly credentials: readonly string[];
   readonly links: number;
+  /** Only for a person from a directory, whose next login makes the name again. */
+  readonly mayReturn?: true;
 }
+
+export const returnNotice = (name: string): string =>
+  `${name} can still log in with the account in the directory; disable it there, or take it out of the allowed group`;
 
 async function endsOf(cluster: ClusterClient, hers: readonly ClientRights[]): Promise<Ended[]> {
   const { links } = await askForLinks(cluster, { ask: undefined });
@@ -20,6 +25,7 @@ async function endsOf(cluster: ClusterClient, hers: readonly ClientRights[]): Pr
     name: rights.name,
     credentials: credentialsOf(rights).map(({ label }) => label),
     links: links.filter(({ link }) => link?.maker === rights.name).length,
+    ...(rights.directory && { mayReturn: true }),
   }));
 }
 

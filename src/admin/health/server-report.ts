@@ -58,7 +58,9 @@ export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfR
   readonly mirror?: MirrorReport | undefined;
   /** The same. The scheduled backups. */
   readonly backups?: BackupsShown | undefined;
-  /** The same. The newest complete backup of each directory. Absent below level 6. */
+  /** Only of the leader, and absent while all directories answer. */
+  readonly loginOutages?: ServerStatus['loginOutages'];
+  /** Only of the leader. The newest complete backup of each directory. Absent below level 6. */
   readonly lastBackups?: readonly LastBackup[] | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;
@@ -144,6 +146,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     ...(status.lastBackups && { lastBackups: status.lastBackups.backups }),
     ...(status.jobs.length > 0 && { jobs: status.jobs }),
+    ...(status.loginOutages && { loginOutages: status.loginOutages }),
     ...(status.backups && { backups: status.backups }),
     alerts: status.alerts,
     nowMs: status.nowMs,

@@ -1,5 +1,6 @@
 /** Risks that need an administrator soon, and that are no reason to keep a server running. */
 
+import { WAY_NAMES, type Way } from '../../core/login/binding.ts';
 import { FINISH_RESTORE, isFilling, STILL_FILLING, TAKE_OVER } from '../../core/namespace/restoration.ts';
 import { formatBytes } from '../../text/output.ts';
 import { formatDuration } from '../../text/values.ts';
@@ -21,6 +22,7 @@ export function upkeepRisks(servers: readonly ServerReport[], leader: ServerRepo
     ...backupRisk(leader),
     ...alertRisks(leader),
     ...gatewayRisks(servers, leader),
+    ...loginRisks(leader),
   ];
   return risks.map((risk) => ({ ...risk, isUpkeep: true }));
 }
@@ -57,6 +59,17 @@ function backupRisk({ alerts, lastBackups = [], nowMs = 0 }: ServerReport): Find
       : `the last complete backup is ${ageText(nowMs - last.timeMs)} old`;
   const advice = 'see why the backup has failed or has not run, and make one: ringfs backup create PLACE';
   return [about('backup', warning(`${what}, and one is due within ${formatDuration(withinMs)}`, advice))];
+}
+
+function loginRisks({ id, loginOutages }: ServerReport): Finding[] {
+  return (loginOutages?.ways ?? []).map((way) => {
+    const what =
+      way === 'settings'
+        ? `the key of ${id} does not open the settings of the login`
+        : `${id} cannot check the people who log in by ${WAY_NAMES[way as Way]}`;
+    const effect = 'so logins may fail, and a disabled person keeps her access';
+    return about(`login ${way}`, warning(`${what}, ${effect}`, 'find the reason with: ringfs login show'));
+  });
 }
 
 function alertRisks({ id, alerts }: ServerReport): Finding[] {

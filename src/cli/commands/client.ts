@@ -9,12 +9,14 @@ import {
   named,
   revokeCredential,
 } from '../../admin/clients/credentials.ts';
-import { grantFor, hasPermissions } from '../../admin/clients/grant.ts';
+import { grantFor } from '../../admin/clients/grant.ts';
 import { type HomeFlags, provideHome } from '../../admin/clients/home.ts';
 import { namesakesOf } from '../../admin/clients/person.ts';
+import { returnNotice } from '../../admin/clients/revoke.ts';
 import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
 import { changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
+import { needLevel } from '../../admin/need-level.ts';
 import { credentialsOf, endingWith, generationOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
@@ -35,12 +37,7 @@ export async function runClientAdd(name: string, flags: AddFlags): Promise<void>
 export async function runClientSet(name: string, flags: SetFlags): Promise<void> {
   const { rights: before } = await existingClient(name, flags);
   // A leader of release 0.4 would only list the clients.
-  if (!(await hasPermissions(flags))) {
-    throw new CliError(
-      `this command needs cluster level ${LEVEL.permissions}`,
-      'run: ringfs cluster upgrade',
-    );
-  }
+  needLevel((await clientOf(flags).leaderStatus()).cluster, LEVEL.permissions, 'this command needs');
   const wanted = await grantFor(name, before, flags);
   const after = named(await changeRights(clientOf(flags), 'set', before, wanted), name);
   const notice = rightsNotice(name, { before, granted: after?.rights, keepsKeys: true });
@@ -58,6 +55,7 @@ export async function runClientRevoke(name: string, flags: RevokeFlags): Promise
   const clients = await change(flags, flags.dryRun === true ? undefined : { $case: 'revoke', value: name });
   if (flags.dryRun === true) await print(flags, [own], `would revoke ${name}`);
   else await print(flags, clients, `${name} is revoked`);
+  if (own.rights.directory !== undefined) warn(`warning: ${returnNotice(name)}`);
   const others = namesakesOf(
     own.rights,
     clients.flatMap(({ rights }) => rights ?? []),
@@ -102,7 +100,9 @@ const suspendedAmong = (clients: readonly ClientState[]): string[] =>
 export async function runClientList(name: string | undefined, flags: ClusterFlags): Promise<void> {
   if (name !== undefined) {
     const client = await existingClient(name, flags);
-    const suspended = client.rights.suspended === true ? ', but is suspended' : '';
+    const { barred } = client.rights.directory ?? {};
+    const suspended =
+      client.rights.suspended === true ? ', but is suspended' : barred ? `, but is barred: ${barred}` : '';
     return await printOne(flags, client, `${name} may ${describeRights(client.rights)}${suspended}`);
   }
   const clients = await change(flags, undefined);
@@ -132,6 +132,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: reado
     addedAt: isoTime(added?.sec ?? 0),
     connectedFrom,
     suspended,
+    ...(rights.directory && { login: rights.directory.way, barred: rights.directory.barred ?? null }),
     credentials,
   };
 }
@@ -173,7 +174,7 @@ async function print(flags: ClusterFlags, clients: readonly ClientState[], line:
   const rows = all.map((client) => rowOf(client, accepted));
   const cells = rows.map((row, at) => [
     row.name,
-    `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}${behindText(row)}`,
+    `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}${row.barred ? ' (barred)' : ''}${behindText(row)}`,
     row.path,
     actorText(all[at]!.rights),
     row.addedAt.slice(0, 10),

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { type OwnedFiles, ownedFiles, type Place } from '../../admin/clients/owned-files.ts';
 import { actsAs, suspectsOf, uidOfPerson } from '../../admin/clients/person.ts';
-import { revokeUid } from '../../admin/clients/revoke.ts';
+import { returnNotice, revokeUid } from '../../admin/clients/revoke.ts';
 import { listRights } from '../../admin/cluster-client.ts';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { withFiles } from '../../admin/file-session.ts';
@@ -93,6 +93,7 @@ export async function revokePerson(who: string, flags: RevokeFlags): Promise<voi
     ...invitations.map((id) => `${verb} the invitation ${id}`),
     ...(revoked.length === 0 ? [`no name acts as the uid ${uid}`] : []),
     ...(suspects.length === 0 ? [] : [`These names stay, and may be hers too: ${suspects.join(', ')}`]),
+    ...revoked.flatMap(({ name, mayReturn }) => (mayReturn ? returnNotice(name) : [])),
     'A login on a machine with a mount still opens her files, so lock her account too.',
     ...(files === null ? [] : fileLines(uid, files)),
   ];

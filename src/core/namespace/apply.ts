@@ -21,6 +21,7 @@ import { CLUSTER_KEY } from './keys.ts';
 import { noteBackup } from './last-backups.ts';
 import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { changeLinks } from './links.ts';
+import { changeLogin } from './logins.ts';
 import { changeMirror } from './mirror/commands.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
@@ -125,6 +126,8 @@ function dispatch(rows: StoredRows, index: number, { body }: Command): ApplyOutc
       return changeCredentials(rows, index, body.value);
     case 'changeRights':
       return changeRights(rows, index, body.value);
+    case 'changeLogin':
+      return changeLogin(rows, index, body.value);
     case 'changeLinks':
       return changeLinks(rows, index, body.value);
     case 'changeInvitations':

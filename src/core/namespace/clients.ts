@@ -20,7 +20,7 @@ import {
   holds,
   withCredentials,
 } from './credentials.ts';
-import { CLUSTER_KEY } from './keys.ts';
+import { CLUSTER_KEY, refreshTokenKey } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
 import { CLUSTER } from './rows.ts';
@@ -91,7 +91,8 @@ export function changeCredentials(
   if (client === undefined || !holds(client, change.value)) return done(index, 0, true);
   const ended = endingWith(client, change.value).map(({ keyId }) => keyId);
   const left = credentialsOf(client).filter(({ keyId }) => !ended.includes(keyId));
-  if (left.length === 0 && change.$case === 'leave') return removeClient(rows, index, { name });
+  const isLast = left.length === 0 && client.directory === undefined;
+  if (isLast && change.$case === 'leave') return removeClient(rows, index, { name });
   return setClient(rows, index, { client: withCredentials(client, left) });
 }
 
@@ -139,7 +140,9 @@ export function addCredential(
 
 /** Removing a client again changes nothing. */
 export function removeClient(rows: Rows, index: number, { name }: RemoveClient): ApplyOutcome {
-  if (clientNamed(rows, name) === undefined) return done(index, 0, true);
+  const client = clientNamed(rows, name);
+  if (client === undefined) return done(index, 0, true);
+  if (client.directory !== undefined) rows.del(refreshTokenKey(name));
   storeClient(rows, index, name, undefined);
   return done(index);
 }

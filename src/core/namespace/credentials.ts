@@ -7,14 +7,20 @@ export const CREDENTIALS_MAX = 16;
 /** Leaves room for a number within the 63 characters of a label. */
 const LABEL_STEM_MAX = 60;
 
-type Holder = Pick<ClientRights, 'keyId' | 'added' | 'credentials'>;
+type Holder = Pick<ClientRights, 'keyId' | 'added' | 'credentials' | 'directory'>;
 
 /** A client that was added below level 6 has one credential, whose kind is unknown. */
 export const credentialsOf = ({ keyId, added, credentials }: Holder): readonly Credential[] =>
   credentials?.all ?? [{ keyId, label: 'first', added }];
 
+/** A person from a directory also holds the id under which her sessions make links. */
 export const holds = (client: Holder, keyId: string): boolean =>
-  client.credentials?.all.some((each) => each.keyId === keyId) ?? client.keyId === keyId;
+  (keyId !== '' && client.directory?.pageKeyId === keyId) ||
+  (client.credentials?.all.some((each) => each.keyId === keyId) ?? client.keyId === keyId);
+
+/** False while a recovery has suspended the client, or its directory has shut it out. */
+export const isInForce = ({ suspended, directory }: ClientRights): boolean =>
+  suspended !== true && directory?.barred === undefined;
 
 /**
  * The credentials that end with `keyId`: that one, those that it has made, and so on. So the thief
@@ -49,7 +55,7 @@ export const withCredentials = (client: ClientRights, all: readonly Credential[]
 });
 
 /** `wanted`, or if that is taken `wanted-2`, `wanted-3`, and so on. */
-export function freeLabel(credentials: readonly Credential[], wanted: string): string {
+export function freeLabel(credentials: readonly Pick<Credential, 'label'>[], wanted: string): string {
   let label = wanted;
   for (let n = 2; credentials.some((each) => each.label === label); n++) {
     label = `${wanted.slice(0, LABEL_STEM_MAX)}-${n}`;

@@ -39,6 +39,7 @@ export const TABLE = {
   descent: 0x54,
   invitations: 0x55,
   links: 0x56,
+  refreshToken: 0x57,
   settings: 0x5d,
   lastBackups: 0x5e,
   lock: 0x60,
@@ -275,3 +276,6 @@ export function rowId(key: Uint8Array): RowId {
   }
   return lastId;
 }
+
+export const refreshTokenKey = (name: string): Uint8Array =>
+  fromBinary(`${String.fromCharCode(TABLE.refreshToken)}${name}`);

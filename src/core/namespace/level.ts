@@ -69,6 +69,8 @@ export const LEVEL = {
   tokenMakers: 7,
   /** The same level: a link follows its file through a save. */
   followingLinks: 7,
+  /** The same level: people log in by LDAP or OpenID Connect. */
+  logins: 7,
 } as const;
 
 /** The highest level that this program knows. */
@@ -182,6 +184,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   changeRights: LEVEL.permissions,
   changeSetting: LEVEL.settings,
   advanceRestore: LEVEL.restores,
+  changeLogin: LEVEL.logins,
 };
 
 /** The same for the operations of a commit or a batch. */

@@ -129,6 +129,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'setTier':
     case 'removeTier':
     case 'setMilestone':
+    case 'changeLogin':
     case 'changeSetting':
     case 'noteBackup':
     case 'tickTiers':

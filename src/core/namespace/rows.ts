@@ -2,6 +2,7 @@ import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { LastBackups } from '../../gen/ringfs/v1/last_backups.ts';
+import { RefreshToken } from '../../gen/ringfs/v1/login.ts';
 import { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
 import {
   Attr,
@@ -172,6 +173,7 @@ export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
 export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
 export const FORM: RowCodec<Form> = codec(Form);
 export const MIRROR: RowCodec<MirrorRow> = codec(MirrorRow);
+export const REFRESH_TOKEN: RowCodec<RefreshToken> = codec(RefreshToken);
 export const SETTING: RowCodec<Setting> = codec(Setting);
 export const LAST_BACKUPS: RowCodec<LastBackups> = codec(LastBackups);
 export const DESCENT: RowCodec<Descent> = codec(Descent);

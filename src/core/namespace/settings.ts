@@ -5,7 +5,7 @@ import { done } from './outcome.ts';
 import { SETTING } from './rows.ts';
 import type { ApplyOutcome, RowSource, Rows } from './types.ts';
 
-export const SETTING_NAMES = ['alerts', 'backups', 'gateway'] as const;
+export const SETTING_NAMES = ['alerts', 'backups', 'gateway', 'login'] as const;
 export type SettingName = (typeof SETTING_NAMES)[number];
 
 export const settingKey = (name: string): Uint8Array =>

@@ -49,6 +49,7 @@ export type AdminCase =
   | 'listClients'
   | 'changeClients'
   | 'followAccounts'
+  | 'keepSessions'
   | 'changeOnBehalf'
   | 'manageLinks'
   | 'revokeOwnKey'
@@ -158,6 +159,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   changeClients: ADMINS,
   // Servers and gateways report what their user database says.
   followAccounts: OPERATION,
+  // Gateways begin and end the sessions of people from a directory.
+  keepSessions: OPERATION,
   // A change of clients, invitations or quotas that names a login. on-behalf.ts judges that login.
   changeOnBehalf: OPERATION,
   // Gateways ask for the people who are logged in.

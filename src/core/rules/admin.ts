@@ -37,6 +37,7 @@ import {
 } from './fields.ts';
 import { fingerprint } from './keys.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
+import { admission } from './login.ts';
 import {
   between,
   bytesUpTo,
@@ -145,6 +146,8 @@ const clientRights: Rule<ClientRights> = message({
   // Only a recovery suspends a client.
   suspended: free,
   credentials: optional(message({ all: listOf(credential, 1) })),
+  // The leader takes it from the stored client.
+  directory: free,
 });
 
 const changeRights: Rule<ChangeRights> = message({
@@ -168,6 +171,9 @@ export const clientsRequest: Rule<ClientsRequest> = message({
       follow: changeRights,
       revoke: serverId,
       resume: serverId,
+      admit: admission,
+      // The leader sets the time, and refuses most changes.
+      person: message({ name: serverId, nowSec: free, revision: free, change: judgedLater }),
       credentials: message({
         name: serverId,
         change: optional(

@@ -33,6 +33,10 @@ export type AuditAction =
   | 'client.groups'
   | 'client.revoke'
   | 'client.resume'
+  | 'client.admit'
+  | 'client.bar'
+  | 'client.unbar'
+  | 'client.rebind'
   | 'credential.add'
   | 'credential.revoke'
   | 'link.create'
@@ -84,6 +88,7 @@ export type AuditAction =
   | 'key.renew'
   | 'access'
   | 'login'
+  | 'logout'
   | 'connect';
 
 export interface Deed {
@@ -135,6 +140,15 @@ export function clientDeed({ change }: ClientsRequest): Deed | undefined {
   if (change.$case === 'revoke') return { action: 'client.revoke', target: change.value };
   if (change.$case === 'resume') return { action: 'client.resume', target: change.value };
   if (change.$case === 'credentials') return credentialDeed(change.value);
+  if (change.$case === 'admit') {
+    const { name: target = '', ...details } = change.value.person ?? {};
+    return { action: 'client.admit', target, details };
+  }
+  if (change.$case === 'person') {
+    // The gateway notes a logout, with the address of the browser.
+    const { name: target, change: asked } = change.value;
+    return asked?.$case === 'unbind' ? { action: 'client.rebind', target } : undefined;
+  }
   if (change.$case === 'add') {
     const { name, keyId } = change.value;
     return { action: 'client.add', target: name, details: { newKey: keyId, ...rightsDetails(change.value) } };

@@ -1,6 +1,6 @@
 import { ClientList, type ClientRights, type Shelves } from '../../gen/ringfs/v1/namespace.ts';
 import { byName, changedShelves, SHELVES, shelfOf } from '../namespace/client-shelves.ts';
-import { holds } from '../namespace/credentials.ts';
+import { holds, isInForce } from '../namespace/credentials.ts';
 import type { Principal } from './access.ts';
 
 type Shelf = ReadonlyMap<string, ClientRights>;
@@ -44,10 +44,10 @@ export class ClientTable {
     return this.#byShelf[shelfOf(name)]!.get(name);
   }
 
-  /** Undefined: the client was never added, was revoked or is suspended, or this key has ended. */
+  /** Undefined: the client does not exist or is not in force, or this key has ended. */
   rightsOf({ name, keyId }: Principal): ClientRights | undefined {
     const rights = this.named(name);
-    return rights !== undefined && holds(rights, keyId) && rights.suspended !== true ? rights : undefined;
+    return rights !== undefined && holds(rights, keyId) && isInForce(rights) ? rights : undefined;
   }
 
   /** In no order. */

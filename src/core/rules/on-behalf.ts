@@ -21,8 +21,19 @@ export const isAdministratorName = ({ readOnly, subtree, squash, rootSquash }: C
 
 export const isPersonName = ({ squash }: ClientRights): boolean => squash !== undefined && squash.uid !== 0;
 
-export const administratorRefusal = ({ rights }: Asker): string | undefined =>
-  isAdministratorName(rights) ? undefined : `${rights.name} is no administrator`;
+const isInSession = ({ rights, keyId }: Asker): boolean => keyId === rights.directory?.pageKeyId;
+
+/** A person from a directory is an administrator only in her sessions, and not with her tokens. */
+export function administratorRefusal(asker: Asker): string | undefined {
+  const { rights } = asker;
+  const isChosen = isInSession(asker) && rights.directory?.isAdministrator === true;
+  const judged = isChosen ? { ...rights, squash: undefined } : rights;
+  return isAdministratorName(judged) ? undefined : `${rights.name} is no administrator`;
+}
+
+/** The login of a person from a directory gives her first home its first quota. */
+export const mayLimitHome = (asker: Asker, ownerUid: number | undefined): boolean =>
+  isInSession(asker) && asker.rights.home === undefined && ownerUid === asker.rights.squash?.uid;
 
 /** The token of a program or a machine must not end the other tokens of its name. */
 export const selfServiceRefusal = (rights: ClientRights): string | undefined =>
@@ -33,8 +44,8 @@ export const selfServiceRefusal = (rights: ClientRights): string | undefined =>
 /** The name that a change is about. */
 export function nameChangedBy(change: Change): string {
   if (change.$case === 'revoke' || change.$case === 'resume') return change.value;
-  if (change.$case === 'add' || change.$case === 'credentials') return change.value.name;
-  return change.value.seen?.name ?? '';
+  if (change.$case === 'set' || change.$case === 'follow') return change.value.seen?.name ?? '';
+  return change.$case === 'admit' ? '' : change.value.name;
 }
 
 const NEEDS_COMMAND = 'this change needs a command with the cluster key';

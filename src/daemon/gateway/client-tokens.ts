@@ -1,7 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { identityOfClient } from '../../core/access/person.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { credentialsOf, isInForce } from '../../core/namespace/credentials.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import { ClientTable, NO_CLIENTS } from '../../core/rules/client-table.ts';
 import type { Clients } from '../../gen/ringfs/v1/admin.ts';
@@ -58,11 +58,25 @@ export class ClientTokens implements Tokens {
     const { keyId } = principal;
     const askedMs = this.#c.timers.nowMs();
     // The token may be newer than the table.
-    if ((await this.#clients()).rightsOf(principal) === undefined) await this.catchUp(askedMs);
-    const rights = this.#table.rightsOf(principal);
+    await this.#clients();
+    if (this.#holder(principal) === undefined) await this.catchUp(askedMs);
+    const rights = this.#holder(principal);
     if (rights === undefined || this.ownerOf(token) === undefined) return undefined;
+    const { directory } = rights;
+    if (directory?.sessions.some(({ id }) => id === keyId) === true) {
+      const session = { id: keyId, isAdministrator: directory.isAdministrator };
+      return { ...tokenRights(rights), keyId: directory.pageKeyId, session };
+    }
     const label = credentialsOf(rights).find((each) => each.keyId === keyId)?.label;
     return { ...tokenRights(await this.#groups.of(rights)), keyId, label };
+  }
+
+  /** The client that has this credential, or this session. */
+  #holder(principal: Principal): ClientRights | undefined {
+    const rights = this.#table.named(principal.name);
+    const session = rights?.directory?.sessions.find(({ id }) => id === principal.keyId);
+    if (session === undefined) return this.#table.rightsOf(principal);
+    return isInForce(rights!) && this.#c.timers.wallTime().sec < session.expiresSec ? rights : undefined;
   }
 
   ownerOf(token: string): Principal | undefined {
@@ -74,7 +88,7 @@ export class ClientTokens implements Tokens {
     name: string,
   ): Promise<{ readonly tokens: readonly string[]; readonly rights: TokenRights } | undefined> {
     const rights = (await this.#clients()).named(name);
-    if (rights === undefined || rights.suspended === true) return undefined;
+    if (rights === undefined || !isInForce(rights)) return undefined;
     const keys = this.clusterKey?.singles ?? [];
     const tokens = credentialsOf(rights)
       .filter(({ isToken }) => isToken !== false)

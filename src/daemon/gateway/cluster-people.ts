@@ -169,6 +169,7 @@ export const clientJson = (rights: ClientRights): object => ({
   owner: rights.squash ?? null,
   ...(rights.rootSquash === true && { rootSquash: true }),
   suspended: rights.suspended === true,
+  ...(rights.directory && { login: rights.directory.way, barred: rights.directory.barred ?? null }),
   labels: credentialsOf(rights).map(({ label }) => label),
 });
 

@@ -43,6 +43,7 @@ import {
   TOKEN_CLIENTS_TIMEOUT_MS,
 } from '../limits.ts';
 import { listenOn } from '../listen-on.ts';
+import { clusterLogins } from '../login/cluster-logins.ts';
 import { StartStoppedError } from '../server/first-start.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { clusterChores } from './cluster-chores.ts';
@@ -169,6 +170,7 @@ export class GatewayProcess implements MetricsSource {
         ),
         health: () => this.health(),
         tokens,
+        logins: tokens && clusterLogins({ timers: this.#timers, logger, audit: this.#audit, tokens, desk }),
         links:
           tokens &&
           new ClusterLinks({

@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import { FsError } from '../../base/errno.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import { readClient } from '../../core/namespace/client-shelves.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { credentialsOf, isInForce } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { RenewedKey, RenewKeyRequest } from '../../gen/ringfs/v1/keys.ts';
 import { digestOf } from '../../io/tls/certificate.ts';
@@ -30,7 +30,7 @@ export async function renewKey(
   await checkLevel(replica.state, LEVEL.keyIssuers, 'the renewal of a key needs');
   const client = await readClient(replica.state, name);
   const credential = client && credentialsOf(client).find((each) => each.keyId === keyId);
-  if (credential === undefined || credential.isToken === true || client?.suspended === true) {
+  if (credential === undefined || credential.isToken === true || !isInForce(client!)) {
     throw new FsError('EACCES', `this key of ${name} is revoked or suspended`);
   }
   const issuer = key.issuerOf(certificate);

@@ -15,6 +15,7 @@ import { readRestoreStatus } from '../../core/namespace/restoration.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type { KeyStatus, RequestCount, ServerChoices, ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { healthConnector } from '../../io/grpc/connectors.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
@@ -46,6 +47,7 @@ import { GroupKeeper } from '../group-keeper.ts';
 import { IssuerNotes } from '../keys/issuer-notes.ts';
 import { manageKeys } from '../keys/manage-keys.ts';
 import { GROUPS_INTERVAL_MS } from '../limits.ts';
+import { LoginChecker } from '../login/login-checker.ts';
 import { manageSettings } from '../settings/replica-settings.ts';
 import { Resealer } from '../settings/resealer.ts';
 import { BlockRole } from './block-role.ts';
@@ -92,6 +94,7 @@ export class ServerProcess implements MetricsSource {
   readonly #alerter: Alerter;
   readonly #backups: BackupService;
   readonly #resealer: Resealer;
+  readonly #logins: LoginChecker;
   readonly #risks: RiskMetrics;
   readonly #gateway: GatewayKeeper;
   readonly #issuerNotes: IssuerNotes;
@@ -138,10 +141,12 @@ export class ServerProcess implements MetricsSource {
     this.#risks = new RiskMetrics(this.#timers, report);
     this.#backups = new BackupService(services, options);
     this.#resealer = new Resealer(services);
+    const clients = async (): Promise<ClientRights[]> => (await this.#meta?.server.knownClients()) ?? [];
+    this.#logins = new LoginChecker({ ...services, audit: this.#audit, clients });
     this.#gateway = new GatewayKeeper(services, options, () => this.#metaMembers());
     this.#issuerNotes = new IssuerNotes({
       ...services,
-      clients: async () => (await this.#meta?.server.knownClients()) ?? [],
+      clients,
       accepted: () => keys?.clusterKey?.fingerprints ?? [],
     });
     logSwitches(logger);
@@ -185,6 +190,7 @@ export class ServerProcess implements MetricsSource {
       this.#alerter.start();
       this.#backups.start();
       this.#resealer.start();
+      this.#logins.start();
     }
     this.#state = 'running';
   }
@@ -431,6 +437,7 @@ export class ServerProcess implements MetricsSource {
     return {
       lastBackups,
       backups: await this.#backups.shown(replica),
+      loginOutages: await this.#logins.outages(replica),
       alerts: this.#alerter.shown(alerts),
       nowMs: msOfInstant(this.#timers.wallTime()),
       suspendedClients: clients.filter(({ suspended }) => suspended === true).length,

@@ -369,6 +369,8 @@ export class GrpcServer {
         ({ change, onBehalf }) => {
           if (change === undefined) return 'listClients';
           if (onBehalf !== undefined) return 'changeOnBehalf';
+          if (change.$case === 'admit') return 'keepSessions';
+          if (change.$case === 'person' && change.value.change?.$case !== 'unbind') return 'keepSessions';
           return change.$case === 'follow' ? 'followAccounts' : 'changeClients';
         },
         clientsRequest,

@@ -2,6 +2,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { MIB } from '../../base/limits.ts';
 import type { Account } from '../../core/access/grant.ts';
+import { isSystemUid } from '../../core/login/policy.ts';
 import { ifReadable } from './if-readable.ts';
 
 /** The only reader of the user database. getent(1) also knows the names of a directory service. */
@@ -16,8 +17,6 @@ const OUTPUT_BYTES_MAX = 64 * MIB;
 const UNKNOWN_KEY = 2;
 /** The default of login.defs(5). */
 const UID_MIN = 1_000;
-/** The dynamic users of systemd, and nobody. A directory service also has uids above these. */
-const HIGH_SYSTEM_UIDS = [61_184, 65_535] as const;
 
 export type Database = 'passwd' | 'group';
 
@@ -146,5 +145,5 @@ export async function accountsOf(names: readonly string[]): Promise<Map<string, 
 export function isOrdinaryUid(uid: number): boolean {
   const defs = ifReadable(() => readFileSync('/etc/login.defs', 'utf8')) ?? '';
   const least = Number(/^UID_MIN\s+(\d+)/m.exec(defs)?.[1] ?? UID_MIN);
-  return uid > 0 && uid >= least && (uid < HIGH_SYSTEM_UIDS[0] || uid > HIGH_SYSTEM_UIDS[1]);
+  return !isSystemUid(uid, least);
 }

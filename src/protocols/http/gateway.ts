@@ -9,6 +9,7 @@ import type { Health } from '../../ports/metrics.ts';
 import type { Chores } from './chores.ts';
 import { GatewayContext, type ServedTree } from './context.ts';
 import { davRoutes } from './dav/dav-routes.ts';
+import { type DirectoryLogins, directoryRoutes, senderAddress } from './directory-login.ts';
 import { failureOf, GatewayError } from './errors.ts';
 import { GivenDates } from './given-dates.ts';
 import { checkOrigin } from './guard.ts';
@@ -25,6 +26,7 @@ import {
   senderOf,
   type TokenRights,
   type Tokens,
+  tokenOf,
 } from './login.ts';
 import type { Overview } from './overview.ts';
 import { keepRemovingUploads } from './parts.ts';
@@ -59,6 +61,8 @@ export interface GatewayComponents {
   readonly health: () => Promise<Health>;
   /** Undefined: there is no login, and every client may do everything. */
   readonly tokens?: Tokens | undefined;
+  /** Undefined: only tokens log in. */
+  readonly logins?: DirectoryLogins | undefined;
   /** Undefined: there are no links. They need `tokens`. */
   readonly links?: LinkRecords | undefined;
   /** Undefined: nothing is noted. */
@@ -197,7 +201,7 @@ export class Gateway implements HttpService {
   }
 
   #login(encrypted: boolean): HttpRoute[] {
-    const { tokens, links } = this.#components;
+    const { tokens, links, logins } = this.#components;
     if (tokens === undefined) return [];
     const path = '/v1/login';
     const show = async (request: HttpRequest): Promise<HttpReply> => {
@@ -209,10 +213,15 @@ export class Gateway implements HttpService {
       await this.#rightsOf(tokens, { ...request, method: 'GET' });
       return logIn(request, encrypted);
     };
+    const end = async (request: HttpRequest): Promise<HttpReply> => {
+      await logins?.endSession(tokenOf(request.headers) ?? '', senderAddress(request));
+      return logOut();
+    };
     return [
       { path, methods: ['GET'], handle: show },
       { path, methods: ['POST'], handle: begin },
-      { path, methods: ['DELETE'], handle: () => Promise.resolve(logOut()) },
+      { path, methods: ['DELETE'], handle: end },
+      ...directoryRoutes(logins, encrypted),
     ];
   }
 

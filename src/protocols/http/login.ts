@@ -61,13 +61,19 @@ export interface Tokens {
 const COOKIE = 'ringfs-token';
 const COOKIE_SECONDS = 12 * 3600;
 const BEARER = /^Bearer +([^\s]+)$/i;
-/** Only these characters are in tokens, so a cookie needs no quotes. */
-const IN_COOKIE = new RegExp(`(?:^|;\\s*)${COOKIE}=([\\w.-]+)`);
+/** Only these characters are in the gateway's cookies, so they need no quotes. */
+const COOKIES = /(?:^|;\s*)([\w-]+)=([\w.-]+)/g;
+
+export function cookieOf(headers: HttpRequest['headers'], wanted: string): string | undefined {
+  for (const [, name, value] of headers['cookie']?.matchAll(COOKIES) ?? []) if (name === wanted) return value;
+  return undefined;
+}
 
 /** Programs send the token in each request, and browsers as a cookie after a login. */
-function tokenOf({ authorization, cookie }: HttpRequest['headers']): string | undefined {
+export function tokenOf(headers: HttpRequest['headers']): string | undefined {
+  const { authorization } = headers;
   if (authorization !== undefined) return BEARER.exec(authorization)?.[1];
-  return IN_COOKIE.exec(cookie ?? '')?.[1];
+  return cookieOf(headers, COOKIE);
 }
 
 export const hasToken = ({ headers }: HttpRequest): boolean => tokenOf(headers) !== undefined;
@@ -90,20 +96,38 @@ export async function rightsOf(tokens: Tokens, request: HttpRequest): Promise<To
   return rights;
 }
 
-/**
- * Gives a browser its valid token as a cookie. Scripts cannot read it, and requests of other sites
- * do not carry it.
- */
-export const logIn = (request: HttpRequest, encrypted: boolean): HttpReply =>
-  cookieReply(tokenOf(request.headers) ?? '', COOKIE_SECONDS, browserAddress(request, encrypted).isHttps);
-
-/** The browser also drops the files that it has cached from gateways of earlier releases. */
-export function logOut(): HttpReply {
-  const reply = cookieReply('', 0, false);
-  return { ...reply, headers: { ...reply.headers, 'clear-site-data': '"cache"' } };
+interface Cookie {
+  readonly name: string;
+  readonly value: string;
+  readonly path: string;
+  readonly sameSite: 'Strict' | 'Lax';
+  readonly seconds: number;
+  readonly isSecure: boolean;
 }
 
-const cookieReply = (token: string, seconds: number, encrypted: boolean): HttpReply =>
-  empty(204, {
-    'set-cookie': `${COOKIE}=${token}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${seconds}${encrypted ? '; Secure' : ''}`,
-  });
+/** The header for a cookie that scripts cannot read. */
+export const setCookie = ({
+  name,
+  value,
+  path,
+  sameSite,
+  seconds,
+  isSecure,
+}: Cookie): Record<string, string> => ({
+  'set-cookie': `${name}=${value}; Path=${path}; HttpOnly; SameSite=${sameSite}; Max-Age=${seconds}${isSecure ? '; Secure' : ''}`,
+});
+
+/** Requests of other sites do not carry it. */
+export const tokenCookie = (token: string, seconds: number, isSecure: boolean): Record<string, string> =>
+  setCookie({ name: COOKIE, value: token, path: '/', sameSite: 'Strict', seconds, isSecure });
+
+/** Gives a browser its valid token as a cookie. */
+export const logIn = (request: HttpRequest, encrypted: boolean): HttpReply =>
+  empty(
+    204,
+    tokenCookie(tokenOf(request.headers) ?? '', COOKIE_SECONDS, browserAddress(request, encrypted).isHttps),
+  );
+
+/** The browser also drops the files that it has cached from gateways of earlier releases. */
+export const logOut = (): HttpReply =>
+  empty(204, { ...tokenCookie('', 0, false), 'clear-site-data': '"cache"' });

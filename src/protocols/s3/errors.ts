@@ -76,7 +76,9 @@ const BY_GATEWAY_CODE: Readonly<Record<GatewayCode, S3Code>> = {
   CONFLICT: 'InvalidArgument',
   UNSUPPORTED_BODY: 'InvalidArgument',
   LOCKED: 'InvalidArgument',
+  TOO_MANY: 'SlowDown',
   OTHER_SERVER: 'InvalidArgument',
+  NO_DIRECTORY: 'SlowDown',
 };
 
 function codeOf(thrown: unknown, status: number): S3Code {

@@ -23,6 +23,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     session: '1',
     time: '1h',
     way: 'mail',
+    kind: 'ldap',
   };
   const ofOptions: Readonly<Record<string, string>> = {
     '--peers': 'x=127.0.0.1:1',

@@ -11,6 +11,7 @@ const GROUPS: readonly string[] = [
   'invite',
   'key',
   'link',
+  'login',
   'meta',
   'mirror',
   'node',

@@ -45,7 +45,7 @@ describe('the ringfs script', () => {
       { encoding: 'utf8' },
     );
     assert.equal(status, 0, stderr);
-    assert.match(stdout, / main\.js program\.cjs\b/, 'all commands are there');
+    assert.match(stdout, / main\.js .*\bprogram\.cjs\b/, 'all commands are there');
   });
 
   it('prints examples that work in a shell', () => {

@@ -5,7 +5,16 @@ import { inodeKey, TABLE } from '../keys.ts';
 import { NAMESPACE_VERSIONS } from '../level.ts';
 import { SHOWN_SNAPSHOT } from '../mirror/row.ts';
 import { readCluster, readCounters } from '../read.ts';
-import { BLOCK_NODE, CLIENTS, DESCENT, LAST_BACKUPS, MIRROR, RECLAIM, SETTING } from '../rows.ts';
+import {
+  BLOCK_NODE,
+  CLIENTS,
+  DESCENT,
+  LAST_BACKUPS,
+  MIRROR,
+  RECLAIM,
+  REFRESH_TOKEN,
+  SETTING,
+} from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { checkBlocks, checkChunkIndex } from './content.ts';
 import type { CheckContext, OnFinding } from './finding.ts';
@@ -63,6 +72,7 @@ export async function checkNamespace(
   for await (const _ of rowsOf(source, TABLE.blockNode, BLOCK_NODE, onFinding));
   for await (const _ of rowsOf(source, TABLE.clients, CLIENTS, onFinding));
   for await (const _ of rowsOf(source, TABLE.descent, DESCENT, onFinding));
+  for await (const _ of rowsOf(source, TABLE.refreshToken, REFRESH_TOKEN, onFinding));
   for await (const _ of rowsOf(source, TABLE.settings, SETTING, onFinding));
   for await (const _ of rowsOf(source, TABLE.lastBackups, LAST_BACKUPS, onFinding));
   for await (const _ of rowsOf(source, TABLE.reclaim, RECLAIM, onFinding));

@@ -12,6 +12,7 @@ import { JobStatus, NodeInfo } from "./block.ts";
 import { GatewayStatus } from "./gateway.ts";
 import { HealthFindings, ServerHealth } from "./health.ts";
 import { LastBackups } from "./last_backups.ts";
+import { Admission, ChangeLogin, LoginOutages } from "./login.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { MirrorRow } from "./mirror.ts";
 import {
@@ -402,6 +403,10 @@ export interface ServerStatus {
     | undefined;
   /** those of the leader that are under way */
   jobs: JobStatus[];
+  /** on the leader, unless there is none */
+  loginOutages?:
+    | LoginOutages
+    | undefined;
   /** on the leader; not for the key of a client */
   backups?:
     | BackupsShown
@@ -661,6 +666,12 @@ export interface ClientsRequest {
     | //
     /** changes only the groups of a person, and their source */
     { $case: "follow"; value: ChangeRights }
+    | //
+    /** the reply has only her client */
+    { $case: "admit"; value: Admission }
+    | //
+    /** only `end_session`, `unbind` and `home` */
+    { $case: "person"; value: ChangeLogin }
     | undefined;
   /** absent: the sender is of release 0.4 or earlier */
   checksPermissions?:
@@ -2803,6 +2814,7 @@ function createBaseServerStatus(): ServerStatus {
     gateway: undefined,
     votersGoal: undefined,
     jobs: [],
+    loginOutages: undefined,
     backups: undefined,
     alerts: undefined,
     nowMs: undefined,
@@ -2924,6 +2936,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     for (const v of message.jobs) {
       JobStatus.encode(v!, writer.uint32(1530).fork()).join();
+    }
+    if (message.loginOutages !== undefined) {
+      LoginOutages.encode(message.loginOutages, writer.uint32(1922).fork()).join();
     }
     if (message.backups !== undefined) {
       BackupsShown.encode(message.backups, writer.uint32(1682).fork()).join();
@@ -3252,6 +3267,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.jobs.push(JobStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 240: {
+            if (tag !== 1922) {
+              break;
+            }
+
+            message.loginOutages = LoginOutages.decode(reader, reader.uint32());
             continue;
           }
           case 210: {
@@ -5047,6 +5070,12 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
       case "follow":
         ChangeRights.encode(message.change.value, writer.uint32(1058).fork()).join();
         break;
+      case "admit":
+        Admission.encode(message.change.value, writer.uint32(1098).fork()).join();
+        break;
+      case "person":
+        ChangeLogin.encode(message.change.value, writer.uint32(1106).fork()).join();
+        break;
     }
     if (message.checksPermissions !== undefined) {
       writer.uint32(1064).bool(message.checksPermissions);
@@ -5125,6 +5154,22 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.change = { $case: "follow", value: ChangeRights.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 137: {
+            if (tag !== 1098) {
+              break;
+            }
+
+            message.change = { $case: "admit", value: Admission.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 138: {
+            if (tag !== 1106) {
+              break;
+            }
+
+            message.change = { $case: "person", value: ChangeLogin.decode(reader, reader.uint32()) };
             continue;
           }
           case 133: {

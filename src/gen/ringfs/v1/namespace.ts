@@ -8,6 +8,7 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
+import { ChangeLogin, DirectoryBinding } from "./login.ts";
 import { ChangeMirror } from "./mirror.ts";
 import { AdvanceRestore } from "./restoration.ts";
 import { Setting } from "./settings.ts";
@@ -743,6 +744,7 @@ export interface Command {
     | { $case: "changeRights"; value: ChangeRights }
     | { $case: "changeSetting"; value: Setting }
     | { $case: "advanceRestore"; value: AdvanceRestore }
+    | { $case: "changeLogin"; value: ChangeLogin }
     | undefined;
 }
 
@@ -1161,7 +1163,11 @@ export interface ClientRights {
     | string
     | undefined;
   /** The client may send PurgeOwn. A name of release 0.4 lacks this right. Needs level 7. */
-  mayPurge?: boolean | undefined;
+  mayPurge?:
+    | boolean
+    | undefined;
+  /** of a person from a directory. Needs level 7. */
+  directory?: DirectoryBinding | undefined;
 }
 
 /** Replaces the rights of a client, and keeps its keys and tokens. Needs level 7. */
@@ -6170,6 +6176,9 @@ export const Command: MessageFns<Command> = {
       case "advanceRestore":
         AdvanceRestore.encode(message.body.value, writer.uint32(1202).fork()).join();
         break;
+      case "changeLogin":
+        ChangeLogin.encode(message.body.value, writer.uint32(1282).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6617,6 +6626,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "advanceRestore", value: AdvanceRestore.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 160: {
+            if (tag !== 1282) {
+              break;
+            }
+
+            message.body = { $case: "changeLogin", value: ChangeLogin.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -9771,6 +9788,7 @@ function createBaseClientRights(): ClientRights {
     home: undefined,
     groupsSource: undefined,
     mayPurge: undefined,
+    directory: undefined,
   };
 }
 
@@ -9817,6 +9835,9 @@ export const ClientRights: MessageFns<ClientRights> = {
     }
     if (message.mayPurge !== undefined) {
       writer.uint32(1088).bool(message.mayPurge);
+    }
+    if (message.directory !== undefined) {
+      DirectoryBinding.encode(message.directory, writer.uint32(1098).fork()).join();
     }
     return writer;
   },
@@ -9944,6 +9965,14 @@ export const ClientRights: MessageFns<ClientRights> = {
             }
 
             message.mayPurge = reader.bool();
+            continue;
+          }
+          case 137: {
+            if (tag !== 1098) {
+              break;
+            }
+
+            message.directory = DirectoryBinding.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -9,7 +9,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 /** The row of one service. Also the command that replaces it, if the row still has this `version`. */
 export interface Setting {
-  /** alerts | backups | gateway */
+  /** alerts | backups | gateway | login */
   name: string;
   /** the log index of the last change; 0: there is no row */
   version: number;

@@ -1,7 +1,8 @@
 // @ts-check
 /** Who is logged in, and what the page offers her. */
 import { byId, say, visible } from './dom.js';
-import { logIn, onLogin, peek } from './requests.js';
+import { returnToPlace } from './login.js';
+import { logIn, onLogin, peek, request } from './requests.js';
 
 /**
  * The answer of `GET /v1/login`.
@@ -26,8 +27,9 @@ export const me = {
   hasLinks: false,
 };
 
-/** Resolves when the rights of the visitor are known. It asks for a token if the gateway wants one. */
+/** Resolves when the rights of the visitor are known. It asks for a login if the gateway wants one. */
 export async function startAccount() {
+  returnToPlace();
   const login = await firstLogin();
   if (login === undefined) return;
   startLogOut();
@@ -54,7 +56,7 @@ function startLogOut() {
   const logouts = new BroadcastChannel('ringfs-logout');
   logouts.addEventListener('message', leave);
   byId('log-out').addEventListener('click', async () => {
-    const response = await fetch('/v1/login', { method: 'DELETE' }).catch(() => undefined);
+    const response = await request('/v1/login', { method: 'DELETE' }).catch(() => undefined);
     if (!response?.ok) return say('The gateway does not answer, so you are still logged in.');
     logouts.postMessage('');
     leave();
@@ -72,7 +74,7 @@ function startLogOut() {
 async function firstLogin() {
   const button = byId('log-in');
   for (;;) {
-    const response = await fetch('/v1/login').catch(() => undefined);
+    const response = await request('/v1/login').catch(() => undefined);
     if (response?.status === 404) return undefined;
     if (response?.ok) return await response.json();
     if (response?.status !== 401) {
@@ -90,7 +92,7 @@ async function firstLogin() {
 /** @param {Login} login */
 function showLogin({ name, readOnly, path, owner, administrator, mayLink, home = '' }) {
   // A name that may read everything is one for monitoring.
-  const seesCluster = path === '/' && owner === null;
+  const seesCluster = administrator || (path === '/' && owner === null);
   const hasOwnFolder = path !== '/';
   Object.assign(me, { name, hasOwnFolder, home, administrator, seesCluster, readOnly, hasLinks: mayLink });
   document.body.classList.toggle('read-only', readOnly);

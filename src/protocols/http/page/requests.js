@@ -1,6 +1,7 @@
 // @ts-check
 /** Requests to the gateway, and the login that it may ask for. */
-import { byId, markOld, question } from './dom.js';
+import { byId, markOld } from './dom.js';
+import { askForLogin } from './login.js';
 import { limitSilence, NO_ANSWER, Silence } from './silence.js';
 
 export const DENIED = 'You do not have permission to do this. Ask the owner of the file or folder.';
@@ -203,26 +204,23 @@ export function onLogin(check) {
   afterLogin = check;
 }
 
-/** Asks for a token. Requests that need one at the same time share the question. */
+/** Opens the dialog of the login. Requests that need one at the same time share it. */
 export function logIn() {
-  login ??= askForToken().finally(() => {
-    login = undefined;
-  });
+  login ??= askForLogin(sendLogin, sentence)
+    .then(async (isIn) => {
+      if (isIn) await afterLogin();
+      return isIn;
+    })
+    .finally(() => {
+      login = undefined;
+    });
   return login;
 }
 
-/** Resolves with whether the user is logged in. */
-async function askForToken() {
-  let text = 'Paste your token. An administrator can make one with: ringfs client token NAME';
-  for (;;) {
-    const token = await question({ title: 'Log in', text, confirm: 'Log in', name: '', secret: true });
-    if (typeof token !== 'string') return false;
-    const headers = { authorization: `Bearer ${token.trim()}` };
-    const { ok } = await fetch('/v1/login', { method: 'POST', headers });
-    if (ok) {
-      await afterLogin();
-      return true;
-    }
-    text = 'This token is not valid, or was revoked.';
-  }
+/** @type {import('./login.js').Send} */
+async function sendLogin(path, options) {
+  const response = await request(path, options);
+  const answer = await response.json().catch(() => undefined);
+  if (response.ok) return answer;
+  throw new Refusal(response.status, answer);
 }

@@ -1,6 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import { readClient } from '../../../core/namespace/client-shelves.ts';
-import { holds } from '../../../core/namespace/credentials.ts';
+import { holds, isInForce } from '../../../core/namespace/credentials.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import type { Asker } from '../../../core/rules/on-behalf.ts';
 import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
@@ -19,7 +19,7 @@ export async function checkLogin(
   await replica.readBarrier();
   await checkLevel(replica.state, LEVEL.tokenMakers, 'changes on the web page need');
   const rights = await readClient(replica.state, name);
-  const isValid = rights !== undefined && holds(rights, keyId) && rights.suspended !== true;
+  const isValid = rights !== undefined && holds(rights, keyId) && isInForce(rights);
   const refusal = isValid ? await refusalOf({ rights, keyId }) : 'your login has ended';
   if (refusal !== undefined) throw new FsError('EACCES', refusal);
 }

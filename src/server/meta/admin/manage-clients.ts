@@ -1,5 +1,5 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
-import { needsPermissions, withGroupsOf } from '../../../core/access/grant.ts';
+import { type Grant, isSameGrant, needsPermissions, withGroupsOf } from '../../../core/access/grant.ts';
 import { readClient } from '../../../core/namespace/client-shelves.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
@@ -16,6 +16,7 @@ import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ClientRegistry } from '../requests/client-registry.ts';
 import { clusterTime } from '../requests/context.ts';
+import { admitPerson } from './admit-person.ts';
 import { type ClientConnection, listClients } from './list-clients.ts';
 
 interface ManageClientsComponents {
@@ -54,7 +55,9 @@ export async function manageClients(
     // A mount may have made the directory ahead of the cluster.
     if (change?.$case === 'add' && change.value.subtree !== undefined) await flush();
     if (change?.$case === 'set' && change.value.wanted?.subtree?.ino === 0) await flush();
-    const command = change && (await commandOf(change, { replica, timers }, login));
+    if (change?.$case === 'admit') part.only = await admitPerson({ replica, timers, clients }, change.value);
+    const command =
+      change && change.$case !== 'admit' ? await commandOf(change, { replica, timers }, login) : undefined;
     const refused = command && (await propose(replica, command));
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
@@ -65,7 +68,8 @@ export async function manageClients(
   } catch (error) {
     if (error instanceof FsError && login !== undefined) return { $case: 'refused', value: error.reason };
     if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
-      return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
+      const isPlain = change.$case === 'credentials' || change.$case === 'admit';
+      return { $case: 'refused', value: isPlain ? error.reason : error.message };
     }
     throw error;
   }
@@ -86,7 +90,7 @@ export function forSender(request: ClientsRequest, { result }: ClientsReply): Cl
 
 /** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
 async function commandOf(
-  change: NonNullable<ClientsRequest['change']>,
+  change: Exclude<ClientsRequest['change'], { $case: 'admit' } | undefined>,
   { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
   login: Login | undefined,
 ): Promise<NonNullable<Command['body']>> {
@@ -99,6 +103,13 @@ async function commandOf(
     return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
   }
   const added = clusterTime(timers);
+  if (change.$case === 'person') {
+    const asked = change.value.change?.$case ?? '';
+    if (!['endSession', 'unbind', 'home'].includes(asked)) {
+      throw new FsError('EINVAL', 'only the leader does that');
+    }
+    return { $case: 'changeLogin', value: { ...change.value, nowSec: added.sec } };
+  }
   if (change.$case === 'credentials') {
     const { name, change: asked } = change.value;
     const maker = login?.name === name ? login.keyId : undefined;
@@ -112,6 +123,7 @@ async function commandOf(
     const isManual = change.$case === 'set';
     const next = isManual ? await placed(state, seen, wanted) : withGroupsOf(seen, wanted);
     if (next === undefined) throw new FsError('EINVAL', `${seen.name} follows no such account`);
+    checkActor(await readClient(state, seen.name), seen, next);
     return { $case: 'changeRights', value: { seen, wanted: { ...next, added }, isManual } };
   }
   await checkGrant(state, change.value);
@@ -123,7 +135,10 @@ async function commandOf(
   const credentials = rights.credentials && {
     all: rights.credentials.all.map((each) => ({ ...each, added })),
   };
-  const client: ClientRights = { ...rights, rootSquash, suspended: undefined, added, credentials };
+  checkActor(earlier, earlier, rights);
+  // Her sessions and their links end with her keys and tokens. The directory still decides on her.
+  const directory = earlier?.directory && { ...earlier.directory, sessions: [], pageKeyId: '' };
+  const client: ClientRights = { ...rights, rootSquash, suspended: undefined, added, credentials, directory };
   if (subtree !== undefined) {
     client.subtree =
       subtree.ino === 0
@@ -131,6 +146,21 @@ async function commandOf(
         : await keptSubtree(state, rights.name, subtree);
   }
   return { $case: 'setClient', value: { client } };
+}
+
+/** Throws FsError EPERM if a change would replace what a directory says of `stored`. */
+function checkActor(stored: ClientRights | undefined, seen: Grant | undefined, wanted: Grant): void {
+  const actorOf = ({ squash, groups, account }: Grant): Grant => ({
+    readOnly: false,
+    squash,
+    groups,
+    account,
+  });
+  if (stored?.directory === undefined || isSameGrant(actorOf(seen ?? stored), actorOf(wanted))) return;
+  throw new FsError(
+    'EPERM',
+    `the uid and the groups of ${stored.name} come from a directory; change them there`,
+  );
 }
 
 /** `wanted` with the inode of its directory. Throws FsError ENOENT, ENOTDIR. */

@@ -1,9 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import { noUsage } from '../../../core/namespace/usage/charge.ts';
 import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
 import { readUsageState, scanOwners } from '../../../core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
-import { administratorRefusal } from '../../../core/rules/on-behalf.ts';
+import { type Asker, administratorRefusal, mayLimitHome } from '../../../core/rules/on-behalf.ts';
 import {
   type ChangeQuota,
   type Quota,
@@ -40,7 +41,9 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
   const { quotas } = lead;
   const target = request.target!;
   const isDefault = target.kind === QuotaKind.DEFAULT;
-  if (request.onBehalf !== undefined) await checkLogin(replica, request.onBehalf, administratorRefusal);
+  if (request.onBehalf !== undefined) {
+    await checkLogin(replica, request.onBehalf, (asker) => refusalOf(ctx, asker, target));
+  }
   await checkCounted(ctx);
   return await quotas.freeze(async () => {
     const old = quotas.table.rowOf(target);
@@ -62,6 +65,16 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
     );
     return quotas.table.statusOf(target, usage);
   });
+}
+
+async function refusalOf(
+  { lead, replica }: SessionContext,
+  asker: Asker,
+  target: QuotaId,
+): Promise<string | undefined> {
+  const isFirst = target.kind === QuotaKind.DIRECTORY && !hasLimits(lead.quotas.table.rowOf(target));
+  const [directory] = isFirst ? await findAttrs(replica.state, [target.id]) : [];
+  return mayLimitHome(asker, directory?.uid) ? undefined : administratorRefusal(asker);
 }
 
 function checkFits(target: QuotaId, usage: Usage, limits: Pick<ChangeQuota, 'bytes' | 'files'>): void {

@@ -94,7 +94,7 @@ const waitsForChanges = (body: RequestBody): boolean =>
   body.$case === 'readChanges' && body.value.upTo === ChangesUpTo.NEXT;
 
 const revoked = ({ name }: Principal): string =>
-  `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
+  `client ${name} was revoked, or has a newer key, or is suspended since a recovery or by its directory`;
 
 /** A cluster that has never had a client has revoked none. That is the case of a new standby. */
 const withoutRights = (principal: Principal, { version }: { readonly version: number }): string =>

@@ -22,7 +22,9 @@ describe('a gateway with a login', () => {
   after(() => gateway.close());
 
   it('refuses every request for files and the cluster without a valid token', async () => {
-    const requests = gateway.gateway.routes.filter(({ path }) => path.startsWith('/v1/'));
+    const requests = gateway.gateway.routes.filter(
+      ({ path }) => path.startsWith('/v1/') && path !== '/v1/login/ways',
+    );
     assert.ok(requests.length > 8);
     for (const { path, methods } of requests) {
       for (const method of methods) {
