@@ -201,6 +201,9 @@ describe('login by LDAP', () => {
     await site.done('/v1/quotas?type=user&name=2001', { ...limit, token });
     const own = { ...limit, token: await sessionOf(site, 'alice') };
     assert.equal((await site.ask('/v1/quotas?type=user&name=2001', own)).status, 403);
+    await site.done('/v1/people', { method: 'POST', token, body: '{"name": "visitor", "uid": 70001}' });
+    await site.done('/v1/people/visitor?person', { method: 'DELETE', token });
+    await site.audited({ audit: 'client.revoke', target: 'visitor', who: 'client bob' });
     assert.equal((await site.ask('/v1/files/home/alice/first', { token })).status, 403);
     assert.equal((await site.ask('/v1/clients', { token: await site.token('token', 'bob') })).status, 403);
     await ldap.set(groupDn('admins'), 'member', personDn('nobody'));
@@ -496,6 +499,14 @@ describe('login by OpenID Connect', () => {
       await look('password');
       await enter(page, 'Password', passwordOf('alice'));
       await page.locator('#login-name', { hasText: 'alice' }).waitFor({ state: 'attached' });
+      await page.getByRole('link', { name: 'Devices' }).click();
+      await page.getByRole('button', { name: 'New token' }).click();
+      await enter(page, 'Which device is it for?', 'tablet');
+      await page.getByRole('button', { name: 'Done' }).click();
+      await page.getByRole('button', { name: 'Revoke tablet' }).click();
+      await page.getByText('Every device that uses “tablet” will lose access. No file changes.').waitFor();
+      await page.click('#ask-confirm');
+      await page.getByRole('button', { name: 'Revoke tablet' }).waitFor({ state: 'detached' });
       await logOut(page);
 
       await page.getByRole('button', { name: 'Use a token' }).click();

@@ -127,7 +127,15 @@ export class ClusterPeople implements PeopleChores {
         isThisLogin: login?.name === name && login.keyId === each.keyId,
       }));
       const refusal = login?.name === name ? selfServiceRefusal(rights) : undefined;
-      return { name, credentials, max: CREDENTIALS_MAX, refusal: refusal ?? null, s3: this.#s3 ?? null };
+      const way = rights.directory?.way ?? null;
+      return {
+        name,
+        credentials,
+        max: CREDENTIALS_MAX,
+        refusal: refusal ?? null,
+        login: way,
+        s3: this.#s3 ?? null,
+      };
     });
   }
 

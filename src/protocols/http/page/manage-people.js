@@ -20,19 +20,26 @@ import { showNewToken } from './tokens.js';
 /**
  * @typedef {{
  *   name: string, kind: 'person' | 'administrator' | 'machine' | 'root', readOnly: boolean, path: string,
- *   home: string | null, owner: { uid: number, gid: number } | null, suspended: boolean, labels: string[]
+ *   home: string | null, owner: { uid: number, gid: number } | null, suspended: boolean, labels: string[],
+ *   login?: 'ldap' | 'oidc', barred?: string | null
  * }} Person
  */
 
 /** A search begins when the typing has paused for this long. */
 const TYPING_MS = 250;
-export const KINDS = { person: 'Person', administrator: 'Administrator', machine: 'Machine', root: 'Root' };
+const KINDS = { person: 'Person', administrator: 'Administrator', machine: 'Machine', root: 'Root' };
+
+const WAYS = { ldap: 'logs in by LDAP', oidc: 'logs in by OpenID Connect' };
 
 /** It survives a visit to one person. */
 let search = '';
 
 /** @param {Person} person */
-export function rightsOf({ readOnly, path, suspended }) {
+export const kindOf = ({ kind, login }) => [KINDS[kind], ...note(login && WAYS[login])];
+
+/** @param {Person} person */
+export function rightsOf({ readOnly, path, suspended, barred }) {
+  if (barred) return [warning('Nothing'), ...note(barred)];
   if (suspended) return [warning('Nothing'), ...note('suspended since a recovery')];
   return [readOnly ? 'Only read' : 'Read and write', ...note(path === '/' ? '' : `only in ${path}`)];
 }
@@ -46,7 +53,7 @@ const rowOf = (person) =>
       make('a', { href: `#manage/people/${person.name}/` }, person.name),
       ...note(person.home),
     ),
-    cell('', KINDS[person.kind], ...note(person.owner && `user ${person.owner.uid}`)),
+    cell('', ...kindOf(person), ...note(person.owner && `user ${person.owner.uid}`)),
     cell('', ...rightsOf(person)),
     cell('', person.labels.join(', ') || 'none'),
   );

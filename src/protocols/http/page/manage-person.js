@@ -3,7 +3,7 @@
 import { me } from './account.js';
 import { counted, make, note, question, say, showTiles } from './dom.js';
 import { button, loader, send } from './forms.js';
-import { KINDS, rightsOf } from './manage-people.js';
+import { kindOf, rightsOf } from './manage-people.js';
 import { quotaTable, showQuotaRows } from './manage-quotas.js';
 import { ask, messageOf } from './requests.js';
 import { listed, logOut, newToken, showTokens, tokensPath, tokenTable } from './tokens.js';
@@ -58,7 +58,7 @@ function draw(content, person, holder, refresh) {
   );
   /** @type {import('./dom.js').Tile[]} */
   const tiles = [
-    ['Kind', KINDS[kind]],
+    ['Kind', ...kindOf(person)],
     ['May', ...rightsOf(person)],
   ];
   if (owner !== null) tiles.push(['User number', String(owner.uid), ...note(`group ${owner.gid}`)]);
@@ -72,7 +72,7 @@ function draw(content, person, holder, refresh) {
  * @param {Person} person
  * @param {Ends} ends
  */
-function endText({ kind }, { revoked, invitations }) {
+function endText({ kind, login }, { revoked, invitations }) {
   const names = revoked.map(({ name }) => name);
   const sum = (/** @type {(each: Ends['revoked'][0]) => number} */ of) =>
     revoked.reduce((all, each) => all + of(each), 0);
@@ -87,6 +87,8 @@ function endText({ kind }, { revoked, invitations }) {
     `This ends ${listed(names.slice(0, NAMES_SHOWN_MAX))}${hidden > 0 ? ` and ${hidden} more` : ''}, with ${new Intl.ListFormat('en').format(parts)}.`,
     names.length > 1 && 'All these names have the same user number.',
     names.includes(me.name) && 'This is your own login, so you will be logged out.',
+    login &&
+      'This does not keep her out, because her next login makes the name again. Disable her account in the directory.',
     'Files and quotas stay.',
     kind === 'person' && 'An account on a machine with a mount still opens her files, so lock that too.',
   ]

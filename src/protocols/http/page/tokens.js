@@ -22,7 +22,7 @@ import { messageOf } from './requests.js';
  *   madeWith: string | null, endsWithIt: string[], links: number, isConnected: boolean, isThisLogin: boolean
  * }} Credential
  * @typedef {{
- *   name: string, credentials: Credential[], max: number, refusal: string | null,
+ *   name: string, credentials: Credential[], max: number, refusal: string | null, login: string | null,
  *   s3: import('./connect.js').S3 | null
  * }} Holder
  */
@@ -81,11 +81,11 @@ function actionOf(holder, credential, refresh) {
  * @param {Holder} holder
  * @param {Credential} credential
  */
-function endText({ name, credentials }, { id, label, kind, endsWithIt }) {
+function endText({ name, credentials, login }, { id, label, kind, endsWithIt }) {
   const made = credentials.filter((each) => endsWithIt.includes(each.id));
   const ending = credentials.filter((each) => each.id === id || made.includes(each));
   const links = ending.reduce((sum, each) => sum + each.links, 0);
-  const isLast = !credentials.some((each) => each.kind !== 'key' && !ending.includes(each));
+  const isLast = login === null && !credentials.some((each) => each.kind !== 'key' && !ending.includes(each));
   const endsLogin = ending.some((each) => each.isThisLogin);
   return [
     kind === 'key'
