@@ -269,7 +269,7 @@ describe('tokens and chores at a gateway', () => {
         /end too: “my-mac”\. You will be logged out\. .*only an administrator/,
         'revoke-token',
       );
-      await page.locator('#ask-input[type=password]').waitFor();
+      await page.getByRole('dialog', { name: 'Log in' }).waitFor();
       assert.equal(await dav(), 401);
     });
 
