@@ -459,7 +459,14 @@ describe('login by OpenID Connect', () => {
     const hung = async (): Promise<void> => {
       const [byPassword, byProvider] = await Promise.all([
         tryPassword(site, { name: 'alice', password: passwordOf('alice') }),
-        site.ask('/v1/login/oidc', { method: 'POST', headers: { origin: site.origin } }),
+        // The gateway remembers the addresses of the provider for a second.
+        until('the gateway asks the provider', async () => {
+          const reply = await site.ask('/v1/login/oidc', {
+            method: 'POST',
+            headers: { origin: site.origin },
+          });
+          return reply.status !== 200 && reply;
+        }),
       ]);
       for (const reply of [byPassword, byProvider]) {
         assert.match(`${reply.status} ${messageIn(reply)}`, /^503 .* not available/);
@@ -517,6 +524,11 @@ describe('login by OpenID Connect', () => {
       await page.locator('#login-name', { hasText: 'dave' }).waitFor({ state: 'attached' });
       await page.close();
     }
+    const page = await browser.newPage();
+    await page.goto(`${site.origin}/#manage/people/`);
+    await page.getByRole('button', { name: 'Use a token' }).click();
+    await enter(page, 'Token', await site.token('token', 'ops'));
+    await page.getByText('the account is not in the group staff').waitFor();
   });
 
   it('takes the ids from LDAP only for a verified address, and then obeys both', async () => {

@@ -202,7 +202,7 @@ export const dateOf = (time) =>
 
 /**
  * @typedef {{
- *   title: string, text?: string, confirm: string, name?: string, danger?: boolean, secret?: boolean,
+ *   title: string, text?: string, confirm: string, name?: string, danger?: boolean,
  *   label?: string, options?: string[], problem?: string
  * }} Question
  */
@@ -225,7 +225,7 @@ export function question(wanted) {
  * @param {Question} question
  * @returns {Promise<string | true | undefined>}
  */
-function showQuestion({ title, text = '', confirm, name, danger = false, secret = false, ...more }) {
+function showQuestion({ title, text = '', confirm, name, danger = false, ...more }) {
   const dialog = byId('ask', HTMLDialogElement);
   const input = byId('ask-input', HTMLInputElement);
   const button = byId('ask-confirm');
@@ -236,17 +236,14 @@ function showQuestion({ title, text = '', confirm, name, danger = false, secret 
   byId('ask-label').hidden = name === undefined;
   input.required = name !== undefined;
   input.value = name ?? '';
-  input.type = secret ? 'password' : 'text';
-  byId('ask-name').textContent = more.label ?? (secret ? 'Token' : 'Name');
+  byId('ask-name').textContent = more.label ?? 'Name';
   byId('ask-options').replaceChildren(
     ...(more.options ?? []).map((value) => make('option', { value, label: value })),
   );
   button.textContent = confirm;
   button.className = danger ? 'danger' : 'primary';
   dialog.returnValue = '';
-  // Before a login, Back must leave the page.
-  if (secret) dialog.showModal();
-  else openLayer(dialog);
+  openLayer(dialog);
   if (name === undefined) byId('ask-cancel').focus();
   else input.select();
   return new Promise((resolve) => {
