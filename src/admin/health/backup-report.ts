@@ -27,6 +27,8 @@ function riskOf({ record }: BackupShown, nowMs: number): Finding | undefined {
   return warning(`no backup to ${place} has been finished for ${ageText(ageMs)}`, advice);
 }
 
+const TOPIC_OF_PLACE = 'backup ';
+
 export function scheduledBackupRisks({ id, backups, nowMs = 0 }: ServerReport): Finding[] {
   if (backups?.isLocked === true) {
     const what = `no backups are made, because the key of ${id} does not open their schedules`;
@@ -34,8 +36,16 @@ export function scheduledBackupRisks({ id, backups, nowMs = 0 }: ServerReport): 
   }
   return (backups?.schedules ?? []).flatMap((shown) => {
     const risk = riskOf(shown, nowMs);
-    return risk === undefined ? [] : about(`backup ${shown.record!.place}`, risk);
+    return risk === undefined ? [] : about(TOPIC_OF_PLACE + shown.record!.place, risk);
   });
+}
+
+/** For people who are no administrators. The risks of a schedule name its place and its errors. */
+export function withoutPlaces(risks: readonly Finding[]): readonly Finding[] {
+  const others = risks.filter(({ topic }) => topic?.startsWith(TOPIC_OF_PLACE) !== true);
+  if (others.length === risks.length) return risks;
+  const advice = 'an administrator sees why under Manage, or with: ringfs backup schedules';
+  return [...others, { ...warning('a scheduled backup has failed, or is overdue', advice), isUpkeep: true }];
 }
 
 export function scheduledBackupNotes({ backups, nowMs = 0 }: ServerReport): string[] {

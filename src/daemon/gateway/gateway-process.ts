@@ -6,6 +6,7 @@ import {
   changeRights,
 } from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
+import { withoutPlaces } from '../../admin/health/backup-report.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { contactError } from '../../admin/no-servers.ts';
@@ -276,7 +277,7 @@ export class GatewayProcess implements MetricsSource {
       alerts: undefined,
       history: history && { ...history, retentions: history.retentions.map((r) => ({ ...r, path: '' })) },
     }));
-    return await withFreeSpace({ ...report, servers });
+    return await withFreeSpace({ ...report, servers, risks: withoutPlaces(report.risks) });
   }
 
   async #createS3({ root, keysFile, lenient }: S3Options): Promise<HttpServer> {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { describe, it } from 'node:test';
-import { scheduledBackupRisks } from '../../../../src/admin/health/backup-report.ts';
+import { scheduledBackupRisks, withoutPlaces } from '../../../../src/admin/health/backup-report.ts';
+import type { Finding } from '../../../../src/admin/health/finding.ts';
 import type { ServerReport } from '../../../../src/admin/health/server-report.ts';
 import { backupsShown } from '../../../../src/admin/settings/backup-schedules.ts';
 import { msOfInstant } from '../../../../src/base/instant.ts';
@@ -83,13 +84,13 @@ async function site(begun?: NamespaceMachine) {
       await timers.advance(minutes * MINUTE_MS);
       return events.splice(0);
     },
-    risks: async () => {
+    risks: async (shown = (all: readonly Finding[]) => all) => {
       const report = {
         id: 's1',
         backups: backupsShown(await store().read()),
         nowMs: msOfInstant(timers.wallTime()),
       };
-      return scheduledBackupRisks(report as ServerReport).map(({ what }) => what);
+      return shown(scheduledBackupRisks(report as ServerReport)).map(({ what }) => what);
     },
   };
 }
@@ -129,6 +130,7 @@ describe('scheduled backups', () => {
     assert.deepEqual(await risks(), [
       'the backup job for s3://b/p has failed on s1, s2: full; on s3: it does not answer',
     ]);
+    assert.deepEqual(await risks(withoutPlaces), ['a scheduled backup has failed, or is overdue']);
     now.outcomes = {};
     assert.deepEqual(await after(5), []);
     assert.deepEqual([await after(10), await risks()], [['s1 create', 's1 verify'], []]);
