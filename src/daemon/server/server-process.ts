@@ -1,27 +1,22 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { progressText } from '../../admin/health/job-lines.ts';
 import { deferred } from '../../base/async.ts';
-import { msOfInstant } from '../../base/instant.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
-import { readLastBackups } from '../../core/namespace/last-backups.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readCluster, readCounters } from '../../core/namespace/read.ts';
 import { readRestoreStatus } from '../../core/namespace/restoration.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type { KeyStatus, RequestCount, ServerChoices, ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
-import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { healthConnector } from '../../io/grpc/connectors.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { lockCode } from '../../io/os/lock-code.ts';
 import { memoryStatus } from '../../io/os/memory-budget.ts';
-import { accountsOf } from '../../io/os/owner-names.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
@@ -38,19 +33,9 @@ import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts'
 import { answerReadmit } from '../../server/meta/repair/readmit.ts';
 import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { Alerter } from '../alerts/alerter.ts';
-import { send } from '../alerts/channels.ts';
-import { manageAlerts } from '../alerts/manage-alerts.ts';
-import { BackupService } from '../backups/backup-service.ts';
-import { GatewayKeeper } from '../cluster-gateway/gateway-keeper.ts';
-import { GroupKeeper } from '../group-keeper.ts';
-import { IssuerNotes } from '../keys/issuer-notes.ts';
 import { manageKeys } from '../keys/manage-keys.ts';
-import { GROUPS_INTERVAL_MS } from '../limits.ts';
-import { LoginChecker } from '../login/login-checker.ts';
-import { manageSettings } from '../settings/replica-settings.ts';
-import { Resealer } from '../settings/resealer.ts';
 import { BlockRole } from './block-role.ts';
+import { ClusterServices } from './cluster-services.ts';
 import { enrolmentHandlers } from './enrolment-handlers.ts';
 import { eraseStep, isErasure } from './erasure.ts';
 import { FirstStart, StartStoppedError } from './first-start.ts';
@@ -91,13 +76,8 @@ export class ServerProcess implements MetricsSource {
   readonly #disks: ServerDisks;
   readonly #ownHealth = new OwnHealth();
   readonly #monitor: HealthMonitor;
-  readonly #alerter: Alerter;
-  readonly #backups: BackupService;
-  readonly #resealer: Resealer;
-  readonly #logins: LoginChecker;
+  readonly #services: ClusterServices;
   readonly #risks: RiskMetrics;
-  readonly #gateway: GatewayKeeper;
-  readonly #issuerNotes: IssuerNotes;
   readonly #startedMs: number;
   readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
@@ -130,25 +110,17 @@ export class ServerProcess implements MetricsSource {
       },
       { id: options.id, clusterId: options.clusterId },
     );
-    const services = {
-      ...{ timers: this.#timers, logger, signal: this.#stopping.signal },
-      replica: () => (this.#meta?.replica.started === true ? this.#meta.replica : undefined),
-      wrap: () => keys?.clusterKey?.settingsWrap,
-    };
     const report = (): Promise<ClusterReport> =>
       clusterReport([{ id: options.id, address: options.advertise }]);
-    this.#alerter = new Alerter({ ...services, send, report }, options.id);
     this.#risks = new RiskMetrics(this.#timers, report);
-    this.#backups = new BackupService(services, options);
-    this.#resealer = new Resealer(services);
-    const clients = async (): Promise<ClientRights[]> => (await this.#meta?.server.knownClients()) ?? [];
-    this.#logins = new LoginChecker({ ...services, audit: this.#audit, clients });
-    this.#gateway = new GatewayKeeper(services, options, () => this.#metaMembers());
-    this.#issuerNotes = new IssuerNotes({
-      ...services,
-      clients,
-      accepted: () => keys?.clusterKey?.fingerprints ?? [],
-    });
+    this.#services = new ClusterServices(
+      {
+        ...{ timers: this.#timers, logger, signal: this.#stopping.signal, audit: this.#audit, report },
+        meta: () => this.#meta,
+        metaMembers: () => this.#metaMembers(),
+      },
+      options,
+    );
     logSwitches(logger);
     limitHeapGrowth('server');
     this.#startedMs = this.#timers.nowMs();
@@ -183,15 +155,7 @@ export class ServerProcess implements MetricsSource {
     await this.#supervised?.supervisor.start();
     this.#block?.start();
     this.#monitor.start();
-    this.#gateway.runAfter(0);
-    if (this.#supervised !== undefined) {
-      void this.#groupKeeper().run(this.#stopping.signal);
-      this.#issuerNotes.start();
-      this.#alerter.start();
-      this.#backups.start();
-      this.#resealer.start();
-      this.#logins.start();
-    }
+    this.#services.start(this.#supervised !== undefined);
     this.#state = 'running';
   }
 
@@ -202,19 +166,6 @@ export class ServerProcess implements MetricsSource {
   stopWaiting(): void {
     this.#firstStart?.stop();
     this.#stopping.abort(new StartStoppedError());
-  }
-
-  #groupKeeper(): GroupKeeper {
-    const { id, advertise } = this.#options;
-    const cluster = (): ClusterClient => new ClusterClient([advertise], GROUPS_INTERVAL_MS);
-    return new GroupKeeper(
-      {
-        ...{ timers: this.#timers, logger: this.#logger, accountsOf },
-        clients: async () => (await this.#meta?.server.knownClients()) ?? [],
-        store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
-      },
-      id,
-    );
   }
 
   async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
@@ -341,9 +292,7 @@ export class ServerProcess implements MetricsSource {
       clients: async (request) =>
         this.#meta === undefined ? refused() : forSender(request, await this.#meta.server.clients(request)),
       sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
-      backupJob: (request) => this.#backups.answer(request),
-      alerts: (request) => manageAlerts(this.#alerter, this.#meta?.replica, request),
-      settings: (request) => manageSettings(this.#meta?.replica, request).finally(() => this.#gateway.look()),
+      ...this.#services.handlers(),
       restore: async (request) => (await this.#meta?.server.restore(request)) ?? refused(),
       bootstrap: async (request) => firstStart.answer(request),
     };
@@ -394,10 +343,10 @@ export class ServerProcess implements MetricsSource {
       levelMax: LEVEL_MAX,
       metadataRepair: this.#supervised?.supervisor.report.status(),
       ownHealth: this.#ownHealth.report(),
-      gateway: this.#gateway.status(),
+      gateway: this.#services.gateway.status(),
       findings: this.#monitor.findings(),
       ...(await this.#ofReplica()),
-      ...(await this.#ofLeader()),
+      ...(await this.#services.statusOfLeader()),
       // A leader that has just stepped down has no grace period to tell.
       grace: await this.#meta?.server.grace().catch(() => undefined),
     };
@@ -423,24 +372,6 @@ export class ServerProcess implements MetricsSource {
       restore: row?.restoration && (await readRestoreStatus(replica.state)),
       votersGoal: row?.votersGoal || undefined,
       content: { inodes, fileBytes: allocatedBytes, blockBytes },
-    };
-  }
-
-  async #ofLeader(): Promise<Partial<ServerStatus>> {
-    const replica = this.#meta?.replica;
-    if (replica?.isLeader() !== true) return {};
-    const [lastBackups, alerts, clients = []] = await Promise.all([
-      readLastBackups(replica.state),
-      this.#alerter.storeOf(replica).read(),
-      this.#meta?.server.knownClients(),
-    ]);
-    return {
-      lastBackups,
-      backups: await this.#backups.shown(replica),
-      loginOutages: await this.#logins.outages(replica),
-      alerts: this.#alerter.shown(alerts),
-      nowMs: msOfInstant(this.#timers.wallTime()),
-      suspendedClients: clients.filter(({ suspended }) => suspended === true).length,
     };
   }
 
@@ -530,7 +461,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.stopWaiting();
-    await this.#gateway.close();
+    await this.#services.gateway.close();
     this.#monitor.stop();
     this.#block?.quiesce();
     this.#meta?.quiesce();
