@@ -54,13 +54,15 @@ const OTHER_NUMBERS = words(`
   Commit.sequence Commit.session Commit.uploadedAt CommitResult.index ContentEdit.holeFrom
   ContentEdit.holeTo ContentEdit.version CopyRange.length CopyRange.offset CopyRange.sourceOffset
   CreditReply.bytes CreditReply.directoryQuotas CreditReply.files CreditReply.groupQuotas CreditReply.round
-  CreditReply.userQuotas Delegation.epoch Dentry.since DirEntry.since DrainProgress.blocksLeft
+  CreditReply.userQuotas Delegation.epoch Dentry.since DirEntry.since DirectoryBinding.revision
+  DrainProgress.blocksLeft
   DrainProgress.bytesLeft Extent.length Extent.offset Fallocate.length Fallocate.offset
   FinishReleases.id
   GetAttrRequest.entriesSince GetChunksReply.rowId GetChunksRequest.knownRow HandOver.moment
   HandOver.original Hello.session HelloReply.appliedIndex HelloReply.session InoRange.end InoRange.next
   InodeRead.version InodeVersion.version KnownCluster.firstGuardedIno
-  KnownCluster.index LockGranted.ticket LockWaitRequest.ticket Look.id Looked.id
+  KnownCluster.index LockGranted.ticket LockWaitRequest.ticket LoginSession.expiresSec
+  Look.id Looked.id
   LookupRequest.entriesSince MetaReply.id MetaRequest.id OpResult.length OpResult.offset
   OpenInodesQuery.queryId OpenInodesReply.queryId PingReply.appliedIndex PingReply.blockCredit
   QuotaRoom.freeBytes Recall.recallId RecallAck.recallId RecallCredit.round RecalledInode.version
