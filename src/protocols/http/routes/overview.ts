@@ -13,6 +13,7 @@ import { newOwner } from '../new-owner.ts';
 import type { Overview, UsageRow } from '../overview.ts';
 import type { Handler } from '../past.ts';
 import { encodePath, parsePath } from '../path.ts';
+import { sightOfQuotas } from '../quota-sight.ts';
 import { json } from '../replies.ts';
 
 /** The routes about usage, quotas, clients and backups, by their paths. */
@@ -54,6 +55,7 @@ async function usageOf(
 /**
  * GET /v1/quota/PATH: the quotas that limit this client in a directory. It is told nothing of other
  * users, of groups, or of directories above its own. These only lower `freeBytes`, as in `df`.
+ * `QuotaSight` has the rule for directories that are closed to it.
  * With `?inherit`, the free room is that of the owner whom an upload with `?inherit` would get.
  */
 async function showQuota(
@@ -68,15 +70,15 @@ async function showQuota(
   const path = { ...parsePath(rest), directory: true };
   const { attr } = await find(tree, path, { followLast: true, names }, signal);
   const { uid, gid } = await newOwner(context, { names: [...names, EMPTY_BYTES], directory: false }, request);
-  const [paths, ofDirectories, [ofUser], space, top] = await Promise.all([
+  const { seen, roomAt } = await sightOfQuotas(context, attr.ino as Ino, signal);
+  const [paths, [ofUser], space, top] = await Promise.all([
     pathsOnTheWay(context, root, names, signal),
-    overview.quotasOver({ kind: QuotaKind.DIRECTORY, id: attr.ino }, signal),
     login?.owner === undefined ? [] : overview.quotasOver({ kind: QuotaKind.USER, id: uid }, signal),
-    overview.statfs({ ino: attr.ino, uid, gid }, signal),
+    overview.statfs({ ino: roomAt, uid, gid }, signal),
     tree.meta.usage?.([root], false, signal),
   ]);
   const quotas = [
-    ...ofDirectories.flatMap((status) => {
+    ...seen.flatMap((status) => {
       const shown = paths.get(status.quota?.id ?? 0);
       return shown === undefined ? [] : [{ type: 'directory', path: shown, ...figuresOf(status) }];
     }),

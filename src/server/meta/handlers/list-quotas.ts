@@ -1,4 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import { listQuotas as readQuotas } from '../../../core/namespace/usage/read.ts';
 import { only } from '../../../core/rules/permissions/reads.ts';
@@ -9,7 +10,7 @@ import {
   QuotaKind,
   type QuotaList,
 } from '../../../gen/ringfs/v1/usage.ts';
-import { mayKnow } from '../access/past-rights.ts';
+import { mayUseDirectory } from '../access/directory-rights.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { isSquashed } from '../leader/permissions.ts';
 import { InodePaths } from '../replica/inode-paths.ts';
@@ -41,9 +42,12 @@ export async function listQuotas(
   return list;
 }
 
-/** A squashed key sees the quotas of its own users and groups, and those within its reach. */
+/**
+ * A squashed key sees the quotas of its own users and groups, and of the directories that it may
+ * list and search.
+ */
 async function maySee(ctx: SessionContext, { kind, id }: QuotaId): Promise<boolean> {
-  if (kind === QuotaKind.DIRECTORY) return await mayKnow(ctx, id);
+  if (kind === QuotaKind.DIRECTORY) return await mayUseDirectory(ctx, id, R_OK | X_OK);
   const users = (await ctx.lead.permissions.of(ctx.rights))?.users;
   if (users === undefined || kind === QuotaKind.DEFAULT) return true;
   return kind === QuotaKind.GROUP ? users.identity.isInGroup(id) : users.has(id);
@@ -80,12 +84,19 @@ async function applyingTo(ctx: SessionContext, target: QuotaId): Promise<Quota[]
   if (!isDirectory && root !== undefined) {
     throw new FsError('EACCES', 'a client with a path cannot see the usage of users and groups');
   }
-  if (!isDirectory && !(await maySee(ctx, target))) {
-    throw new FsError('EACCES', `client ${rights?.name} cannot see the usage of other users and groups`);
+  if (!(await maySee(ctx, target))) {
+    const whose = isDirectory ? 'a directory that it may not list and search' : 'other users and groups';
+    throw new FsError('EACCES', `client ${rights?.name} cannot see the usage of ${whose}`);
   }
   const own = table.get(target);
   const above = isDirectory
     ? (await table.over(target.id, undefined, root)).filter((each) => each !== own)
     : [];
-  return [own?.quota ?? target, ...above.map(({ quota }) => quota)];
+  return [
+    own?.quota ?? target,
+    ...(await only(
+      above.map(({ quota }) => quota),
+      (quota) => maySee(ctx, quota),
+    )),
+  ];
 }

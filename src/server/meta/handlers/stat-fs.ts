@@ -1,11 +1,14 @@
 import { addSaturating } from '../../../base/saturate.ts';
+import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import { findAttrs, readCounters } from '../../../core/namespace/read.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import { chargedDirectory, groupId, userId } from '../../../core/namespace/usage/charge.ts';
+import { only } from '../../../core/rules/permissions/reads.ts';
 import { activeTier } from '../../../core/tiers/tier.ts';
 import type { StatFsReply, StatFsRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { TiersRow } from '../../../gen/ringfs/v1/tiers.ts';
 import { QuotaKind, type QuotaPlace } from '../../../gen/ringfs/v1/usage.ts';
+import { mayUseDirectory } from '../access/directory-rights.ts';
 import type { Capacity } from '../leader/block-nodes/capacity.ts';
 import { type Account, type Amount, usedOf } from '../leader/usage/account.ts';
 import type { LeaderContext } from '../requests/context.ts';
@@ -55,24 +58,35 @@ function withBuckets(ring: Capacity, row: TiersRow): Capacity {
 
 /** The figures of the whole tree, replaced by those of the quotas with the least room. */
 async function withinQuotas(
-  { lead, replica, rights }: LeaderContext,
+  ctx: LeaderContext,
   { ino, uid, gid }: QuotaPlace,
   whole: StatFsReply,
 ): Promise<StatFsReply> {
+  const { lead, replica, rights } = ctx;
   const { table } = lead.quotas;
   const [attr] = await findAttrs(replica.state, [ino]);
   const directory = attr === undefined ? 0 : chargedDirectory(attr);
   const root = rights?.subtree?.ino;
-  const accounts = await table.over(directory);
+  const over = await table.over(directory);
+  const inside = root === undefined ? over : await table.over(directory, undefined, root);
+  // A key learns no usage of a directory that it may not list, and its room only where it may
+  // write.
+  const closed = await only(
+    inside,
+    async ({ quota }) => !(await mayUseDirectory(ctx, quota.id, R_OK | X_OK)),
+  );
+  const hasRoom = closed.length === 0 || (await mayUseDirectory(ctx, directory, W_OK | X_OK));
+  const accounts = over.filter((account) => hasRoom || !closed.includes(account));
   if (root === undefined) accounts.push(...table.ofOwner(userId(uid)), ...table.ofOwner(groupId(gid)));
   if (accounts.length === 0) return whole;
   await table.read(accounts);
   // A client with a path learns its room, but not the usage outside.
-  const inside = root === undefined ? accounts : await table.over(directory, undefined, root);
   const [own] =
     root === undefined ? [] : await lead.usage.usagesOf([{ kind: QuotaKind.DIRECTORY, id: root }]);
-  const usedIn = (account: Account): Amount =>
-    own === undefined || inside.includes(account) ? account.used : usedOf(QuotaKind.DIRECTORY, own);
+  const usedIn = (account: Account): Amount => {
+    if (closed.includes(account)) return { bytes: 0, files: 0 };
+    return own === undefined || inside.includes(account) ? account.used : usedOf(QuotaKind.DIRECTORY, own);
+  };
   const reply = { ...whole };
   const bytes = tightest(accounts, 'bytes');
   if (bytes !== undefined) {

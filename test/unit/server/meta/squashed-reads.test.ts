@@ -210,3 +210,30 @@ for (const [kind, rights, other] of [
     });
   });
 }
+
+it('a person learns no usage of a closed directory with a quota, and its room only in a drop box', async () => {
+  const cases = [
+    [0o700, 'EACCES', 0, undefined],
+    [0o711, 'EACCES', 0, undefined],
+    [0o733, 'EACCES', 0, [0, 9]],
+    [0o755, 'ok', 1, [1, 9]],
+  ] as const;
+  for (const [mode, ...wanted] of cases) {
+    const scene = await HomesScene.with(PERSON);
+    const id = await scene.make('bob/', mode, BOB);
+    await scene.make('bob/file', 0o644, BOB);
+    const target = { kind: QuotaKind.DIRECTORY, id };
+    await scene.root.ask(
+      { $case: 'changeQuota', value: { target, files: { value: 10 }, force: false } },
+      'changeQuota',
+    );
+    const own = await scene.ask({ $case: 'listQuotas', value: { of: target } });
+    const { quotas } = await scene.liar.ask({ $case: 'listQuotas', value: {} }, 'listQuotas');
+    const place = { ino: id, uid: ALICE, gid: ALICE };
+    const { inodes, inodesFree = 100 } = await scene.liar.ask(
+      { $case: 'statFs', value: { place } },
+      'statFs',
+    );
+    assert.deepEqual([own, quotas.length, inodesFree > 10 ? undefined : [inodes, inodesFree]], wanted);
+  }
+});

@@ -8,6 +8,7 @@ import { R_OK, X_OK } from '../../../../core/access/permission.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
+import { sightOfQuotas } from '../../quota-sight.ts';
 import { streamed } from '../../replies.ts';
 import { elementsOf, type XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
@@ -43,7 +44,7 @@ export async function propfind(call: Call): Promise<HttpReply> {
     throw new ConditionError('FORBIDDEN', 'use Depth 0 or 1', dav('propfind-finite-depth'));
   }
   const wantsSpace = QUOTA_PROPERTIES.some((property) => query.named.has(keyOf(property)));
-  const space = wantsSpace ? await call.tree.files.statfs(call.ctx, attr.ino as Ino) : undefined;
+  const space = wantsSpace ? await spaceAt(call, resource) : undefined;
   const covering = await call.locks.covering(call, resource);
   const facts = { names: asked, attr, space, locks: activeLocks(call, asked, covering) };
   const own = describe(query, facts, (await deadOf(call, query, [facts])).get(attr.ino));
@@ -56,6 +57,16 @@ export async function propfind(call: Call): Promise<HttpReply> {
   const body = listing(own, members(call, query, resource, inherited));
   const place = await call.context.place('listings', call.ctx.signal);
   return { ...streamed(place, XML_HEADERS, body), status: 207 };
+}
+
+async function spaceAt(
+  { context, tree, ctx, request }: Call,
+  { attr, entry }: Existing,
+): Promise<Facts['space']> {
+  const directory = (isDirectory(attr) ? attr.ino : entry!.parent) as Ino;
+  const { roomAt, usedBytes } = await sightOfQuotas(context, directory, request.signal);
+  const { totalBytes, availableBytes } = await tree.files.statfs(ctx, roomAt);
+  return { availableBytes, usedBytes: usedBytes ?? totalBytes - availableBytes };
 }
 
 /** A request without a body asks for all properties. Throws BAD_REQUEST. */

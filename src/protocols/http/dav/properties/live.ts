@@ -4,7 +4,6 @@ import { isDirectory } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import type { Names } from '../../../../client/files/history/past.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
-import type { StatFs } from '../../../../ports/file-system.ts';
 import { etagOf, lastModified } from '../../conditions.ts';
 import { typeOf } from '../../routes/read.ts';
 import type { XmlElement, XmlName } from '../../xml.ts';
@@ -18,7 +17,7 @@ export interface Facts {
   readonly attr: Attr;
   readonly locks: readonly XmlElement[];
   /** Present if the request asks for it. */
-  readonly space?: StatFs | undefined;
+  readonly space?: { readonly availableBytes: number; readonly usedBytes: number } | undefined;
 }
 
 /** A property that the server computes. */
@@ -43,11 +42,7 @@ const SUPPORTED_LOCKS = ['exclusive', 'shared'].map((scope) =>
 /** RFC 4331. */
 export const QUOTA_PROPERTIES: readonly LiveProperty[] = [
   { ns: DAV, name: 'quota-available-bytes', value: ({ space }) => space && String(space.availableBytes) },
-  {
-    ns: DAV,
-    name: 'quota-used-bytes',
-    value: ({ space }) => space && String(space.totalBytes - space.availableBytes),
-  },
+  { ns: DAV, name: 'quota-used-bytes', value: ({ space }) => space && String(space.usedBytes) },
 ];
 
 /** The properties that `allprop` shows. A client gets the others only by their names. */
