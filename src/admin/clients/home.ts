@@ -6,7 +6,7 @@ import type { Grant } from '../../core/access/grant.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights, Owner } from '../../gen/ringfs/v1/namespace.ts';
-import { Quotas } from '../../library/quotas.ts';
+import { hasOwnLimit, Quotas } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes } from '../../text/output.ts';
 import { askForClients, changeRights } from '../cluster-client.ts';
@@ -81,7 +81,8 @@ export async function provideHome(name: string, flags: HomeFlags) {
 
 /**
  * The directory and the quota for the first login of a person from a directory. A home that has
- * files already keeps its limits. Returns the path. Throws CliError, FsError.
+ * files already keeps its limits. Another login of hers may take each step first. Returns the path.
+ * Throws CliError, FsError.
  */
 export async function provideFirstHome(
   { name, squash }: ClientRights,
@@ -90,15 +91,21 @@ export async function provideFirstHome(
 ): Promise<string> {
   const [session, path] = [desk.session!, `/home/${name}`];
   const home = { name, path, owner: squash! };
+  if ((await directoryAt(session, home)) === undefined) {
+    await makeHome(session, home, desk).catch(unless('EEXIST'));
+  }
   const found = await directoryAt(session, home);
-  if (found === undefined) await makeHome(session, home, desk);
-  else if (found.uid !== home.owner.uid) {
+  if (found === undefined) throw new FsError('EAGAIN', `${path} was removed meanwhile`);
+  if (found.uid !== home.owner.uid) {
     throw new CliError(`${path} exists, and belongs to ${ownerText(found)}`);
   }
   const quotas = new Quotas(session.client.meta, undefined, desk.cluster().login);
-  if (bytes === undefined || (found?.size ?? 0) > 0) return path;
-  const [own] = await quotas.get({ path });
-  if ((own.bytes ?? own.files) === null) await quotas.set({ path }, { bytes });
+  if (bytes === undefined || found.size > 0) return path;
+  const isLimited = async (): Promise<boolean> => hasOwnLimit((await quotas.get({ path }))[0]);
+  if (await isLimited()) return path;
+  await quotas.set({ path }, { bytes }).catch(async (error: unknown) => {
+    if (!(await isLimited())) throw error;
+  });
   return path;
 }
 

@@ -31,9 +31,20 @@ export function administratorRefusal(asker: Asker): string | undefined {
   return isAdministratorName(judged) ? undefined : `${rights.name} is no administrator`;
 }
 
-/** The login of a person from a directory gives her first home its first quota. */
-export const mayLimitHome = (asker: Asker, ownerUid: number | undefined): boolean =>
-  isInSession(asker) && asker.rights.home === undefined && ownerUid === asker.rights.squash?.uid;
+/**
+ * What a change of a directory's quota would do: give it its first limits, or leave them as they
+ * are.
+ */
+export type QuotaEffect = 'first' | 'none' | 'other';
+
+/**
+ * The login of a person from a directory gives her first home its first quota. That request may be
+ * repeated, also after another login of hers has ended.
+ */
+export const mayLimitHome = (asker: Asker, ownerUid: number | undefined, effect: QuotaEffect): boolean =>
+  isInSession(asker) &&
+  ownerUid === asker.rights.squash?.uid &&
+  (effect === 'none' || (effect === 'first' && asker.rights.home === undefined));
 
 /** The token of a program or a machine must not end the other tokens of its name. */
 export const selfServiceRefusal = (rights: ClientRights): string | undefined =>

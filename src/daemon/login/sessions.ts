@@ -45,7 +45,7 @@ export class Sessions {
     refreshToken: Uint8Array,
     from: string,
   ): Promise<NewSession> {
-    const { audit, tokens, change, makeHome } = this.#c;
+    const { audit, tokens, change } = this.#c;
     const refusal = (reason: string): GatewayError => {
       this.noteRefusal(way, from, reason, 'person' in verdict ? verdict.person.name : verdict.name);
       return new GatewayError('FORBIDDEN', `you may not log in here: ${reason}`);
@@ -54,14 +54,19 @@ export class Sessions {
     const { person } = verdict;
     const [sessionId, seconds] = [newId(), policy.sessionSec];
     const value = { person, sessionId, sessionSec: seconds, pageKeyId: newId(), refreshToken };
+    const noteFailure = (error: unknown): never => {
+      const reason = error instanceof Error ? error.message : String(error);
+      const deed = { action: 'login', target: person.name, details: { way } } as const;
+      audit.note({ ...deed, outcome: 'failed', reason, who: undefined, from });
+      throw error;
+    };
     const admitted = await change({ $case: 'admit', value }, person.name).catch((error: unknown) => {
-      throw error instanceof FsError && error.code === 'EACCES' ? refusal(error.reason) : error;
+      throw error instanceof FsError && error.code === 'EACCES' ? refusal(error.reason) : noteFailure(error);
     });
     if (admitted === undefined) throw refusal('the name was revoked meanwhile');
     // The browser gets its token last, so it never has a home without the quota.
     if (policy.makesHomes && (admitted.home ?? admitted.subtree) === undefined) {
-      const home = await makeHome(admitted, policy.homeQuotaBytes, from);
-      if (home !== undefined) await this.#changePerson(admitted.name, { $case: 'home', value: home });
+      await this.#giveHome(admitted, policy, from).catch(noteFailure);
     }
     const who: Principal = { role: 'client', name: admitted.name, keyId: sessionId };
     audit.note({ action: 'login', outcome: 'done', who, from, details: { way } });
@@ -79,6 +84,11 @@ export class Sessions {
     await this.#changePerson(name, { $case: 'endSession', value: session.id });
     audit.note({ action: 'logout', outcome: 'done', who: { role: 'client', name, keyId: session.id }, from });
     await tokens.catchUp();
+  }
+
+  async #giveHome(client: ClientRights, policy: LoginPolicy, from: string): Promise<void> {
+    const home = await this.#c.makeHome(client, policy.homeQuotaBytes, from);
+    if (home !== undefined) await this.#changePerson(client.name, { $case: 'home', value: home });
   }
 
   #changePerson(name: string, change: ChangeLogin['change']): Promise<unknown> {

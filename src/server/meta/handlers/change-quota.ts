@@ -4,7 +4,12 @@ import { noUsage } from '../../../core/namespace/usage/charge.ts';
 import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
 import { readUsageState, scanOwners } from '../../../core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
-import { type Asker, administratorRefusal, mayLimitHome } from '../../../core/rules/on-behalf.ts';
+import {
+  type Asker,
+  administratorRefusal,
+  mayLimitHome,
+  type QuotaEffect,
+} from '../../../core/rules/on-behalf.ts';
 import {
   type ChangeQuota,
   type Quota,
@@ -41,14 +46,17 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
   const { quotas } = lead;
   const target = request.target!;
   const isDefault = target.kind === QuotaKind.DEFAULT;
-  if (request.onBehalf !== undefined) {
-    await checkLogin(replica, request.onBehalf, (asker) => refusalOf(ctx, asker, target));
-  }
+  const { onBehalf, force } = request;
+  const checkAsker = async (): Promise<void> => {
+    if (onBehalf === undefined) return;
+    await checkLogin(replica, onBehalf, (asker) => refusalOf(ctx, asker, request));
+  };
+  await checkAsker();
   await checkCounted(ctx);
   return await quotas.freeze(async () => {
-    const old = quotas.table.rowOf(target);
-    const { bytes = { value: old.bytes }, files = { value: old.files }, force } = request;
-    const quota: Quota = { ...target, bytes: bytes.value, files: files.value };
+    // A request that has waited here must not undo the change that went before it.
+    await checkAsker();
+    const quota = quotaAfter(quotas.table.rowOf(target), request);
     await recallForQuota(lead);
     const usage = isDefault ? noUsage() : (await lead.usage.usagesOf([target]))[0]!;
     if (!force && isDefault) await checkUsersFit(ctx, request);
@@ -61,20 +69,33 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
         target: isDefault ? 'default' : `${KIND_NAMES[target.kind]} ${target.id}`,
         details: { bytes: quota.bytes, files: quota.files, force },
       },
-      request.onBehalf,
+      onBehalf,
     );
     return quotas.table.statusOf(target, usage);
   });
 }
 
+function quotaAfter(old: Quota, request: ChangeQuota): Quota {
+  const { bytes = { value: old.bytes }, files = { value: old.files } } = request;
+  return { ...request.target!, bytes: bytes.value, files: files.value };
+}
+
+function effectOf(old: Quota, { bytes, files }: Quota): QuotaEffect {
+  if (!hasLimits(old)) return 'first';
+  return old.bytes === bytes && old.files === files ? 'none' : 'other';
+}
+
 async function refusalOf(
   { lead, replica }: SessionContext,
   asker: Asker,
-  target: QuotaId,
+  request: ChangeQuota,
 ): Promise<string | undefined> {
-  const isFirst = target.kind === QuotaKind.DIRECTORY && !hasLimits(lead.quotas.table.rowOf(target));
-  const [directory] = isFirst ? await findAttrs(replica.state, [target.id]) : [];
-  return mayLimitHome(asker, directory?.uid) ? undefined : administratorRefusal(asker);
+  const target = request.target!;
+  const [directory] = target.kind === QuotaKind.DIRECTORY ? await findAttrs(replica.state, [target.id]) : [];
+  const old = lead.quotas.table.rowOf(target);
+  return mayLimitHome(asker, directory?.uid, effectOf(old, quotaAfter(old, request)))
+    ? undefined
+    : administratorRefusal(asker);
 }
 
 function checkFits(target: QuotaId, usage: Usage, limits: Pick<ChangeQuota, 'bytes' | 'files'>): void {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { changeRefusal } from '../../../../src/core/rules/on-behalf.ts';
+import { changeRefusal, mayLimitHome } from '../../../../src/core/rules/on-behalf.ts';
 import type { ClientsRequest } from '../../../../src/gen/ringfs/v1/admin.ts';
+import { DirectoryBinding } from '../../../../src/gen/ringfs/v1/login.ts';
 import type { ChangeCredentials, ClientRights, Credential } from '../../../../src/gen/ringfs/v1/namespace.ts';
 
 type Change = NonNullable<ClientsRequest['change']>;
@@ -97,4 +98,15 @@ describe('a change on behalf of a login', () => {
     assert.deepEqual(allowed(addName(PERSON), 'dora', ['next', 'now']), []);
     assert.deepEqual(allowed(revoke('phone'), undefined, ['next', 'now']), ['admin', 'alice', 'guest']);
   });
+});
+
+it('lets a login set the first quota of her first home, and repeat that, but change nothing', () => {
+  const directory = { ...DirectoryBinding.decode(new Uint8Array()), pageKeyId: 'page' };
+  const effects = (keyId: string, ownerUid: number, home?: string): string[] =>
+    (['first', 'none', 'other'] as const).filter((effect) =>
+      mayLimitHome({ rights: client('alice', { ...PERSON, directory, home }), keyId }, ownerUid, effect),
+    );
+  assert.deepEqual(effects('page', 1001), ['first', 'none']);
+  assert.deepEqual(effects('page', 1001, '/home/alice'), ['none']);
+  assert.deepEqual([effects('page', 1002), effects('used', 1001)], [[], []]);
 });
