@@ -5,7 +5,7 @@ import type { Tokens } from '../login.ts';
 import { empty } from '../replies.ts';
 import { repeatingStale } from '../send-file.ts';
 import { sentWhileAllowed, whileAllowed } from '../while-allowed.ts';
-import { type ContextOf, credentialsOf, logIn } from './basic-login.ts';
+import { type ContextOf, logIn, tokenOf } from './basic-login.ts';
 import type { Call } from './call.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { get, mkcol, put, remove } from './methods/content.ts';
@@ -57,8 +57,7 @@ const options = (readOnly: boolean): HttpReply =>
  * this answer whether to mount for writing.
  */
 const asksBeforeLogin = (request: HttpRequest): boolean =>
-  credentialsOf(request).token === undefined &&
-  !/^WebDAV(FS|Lib)\b/.test(request.headers['user-agent'] ?? '');
+  tokenOf(request) === undefined && !/^WebDAV(FS|Lib)\b/.test(request.headers['user-agent'] ?? '');
 
 /** After a login at `/dav`, a browser would send Basic to all routes, and so hide its cookie. */
 const addSlash = (): Promise<HttpReply> => Promise.resolve(empty(301, { location: `${DAV_ROOT}/` }));
@@ -85,7 +84,7 @@ export function davRoutes(
     const context = await admit();
     const request = whileAllowed(asked, timers, admit);
     const ctx = { caller: context.caller, signal: request.signal };
-    const isRevoked = revocationTest(tokens, credentialsOf(request).token ?? '');
+    const isRevoked = revocationTest(tokens, tokenOf(request) ?? '');
     const login = context.login?.name ?? '';
     const call = { ...shared, request, context, tree: context.tree, ctx, login, isRevoked };
     const reply = await method(call).catch((thrown: unknown) => {

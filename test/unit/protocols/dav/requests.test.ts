@@ -7,13 +7,13 @@ import { DavFixture } from '../../../support/mount/dav-fixture.ts';
 describe('the login of WebDAV', () => {
   const site = new DavFixture();
 
-  it('asks for Basic on every route, and refuses a token under another name', async () => {
+  it('asks for Basic on every route, and refuses a name without its token', async () => {
     const routes = site.gateway.gateway.routes.filter(({ path }) => path.startsWith('/dav'));
     assert.equal(routes.length, 24);
     const wrong = [
       {},
       basic('alice', 'wrong'),
-      basic('bob', 'alice-token'),
+      basic('alice-token', ''),
       { authorization: 'Bearer' },
       { cookie: 'ringfs-token=alice-token' },
     ];
@@ -29,11 +29,17 @@ describe('the login of WebDAV', () => {
     assert.ok(site.gateway.audited.some(({ outcome }) => outcome === 'refused'));
   });
 
-  it('takes the name as Windows and phones write it, and a bearer token', async () => {
-    const logins = [basic('PC\\alice', 'alice-token'), basic('Alice', 'alice-token\n')];
+  it('knows a person by her token alone, under any name and as a bearer token', async () => {
+    const logins = [
+      basic('PC\\alice', 'alice-token'),
+      basic('Alice', 'alice-token\n'),
+      ...['älice', 'guest', ''].map((name) => basic(name, 'alice-token')),
+    ];
     for (const headers of [...logins, { authorization: 'Bearer alice-token' }]) {
       assert.deepEqual(await new DavClient(site.gateway.port, headers).list(''), ['/dav/home/']);
     }
+    const borrowed = new DavClient(site.gateway.port, basic('alice', 'guest-token'));
+    assert.equal(await borrowed.status('MKCOL', 'new'), 403);
   });
 
   it('lets a read-only login change nothing, and tells it of no locks', async () => {
