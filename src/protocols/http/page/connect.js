@@ -8,6 +8,13 @@ import { copyable } from './forms.js';
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
+const RCLONE_BY_S3 =
+  'They use S3, so a file stays if rclone fails to replace it. Over WebDAV, rclone would delete it. S3 reaches only files that are in a folder.';
+const RCLONE_BY_WEBDAV =
+  'It does that after each failed upload, for example when your quota is full. Deleted, in its folder, brings the file back, usually for one day. With S3, which an administrator can turn on, the file stays.';
+
+const endpointOf = (/** @type {S3} */ { port, isEncrypted }) =>
+  `${isEncrypted ? 'https' : 'http'}://${location.hostname}:${port}`;
 const line = (/** @type {Children} */ ...parts) => make('p', {}, ...parts);
 const steps = (/** @type {string[]} */ ...texts) =>
   make('ol', {}, ...texts.map((text) => make('li', {}, text)));
@@ -23,6 +30,7 @@ export function connectionSteps({ name, home, s3 }) {
   const address = `${location.origin}/dav/`;
   const isSecure = location.protocol === 'https:';
   const isLocal = LOOPBACK.test(location.hostname);
+  const hasS3 = s3 !== null && (isLocal || !s3.isLocal);
   const logIn =
     name === ''
       ? 'Leave the name and the password empty.'
@@ -94,8 +102,8 @@ export function connectionSteps({ name, home, s3 }) {
         logIn,
       ),
     ),
-    way('rclone', ...rcloneSteps(address, name)),
-    ...(s3 === null || (s3.isLocal && !isLocal) ? [] : [way('S3', ...s3Steps(s3, name))]),
+    way('rclone', ...rcloneSteps(address, name, hasS3 ? s3 : null)),
+    ...(hasS3 ? [way('S3', ...s3Steps(s3, name))] : []),
   ];
 }
 
@@ -103,16 +111,22 @@ export function connectionSteps({ name, home, s3 }) {
  * The token is no argument of a program, because `ps` shows those to every user.
  * @param {string} address
  * @param {string} name
+ * @param {S3 | null} s3 is preferred, because over WebDAV rclone deletes the target of a failed
+ * upload
  */
-function rcloneSteps(address, name) {
-  const user = name === '' ? '' : ` user=${name}`;
-  const token = 'read -rs TOKEN && export RCLONE_CONFIG_RINGFS_PASS=$(echo "$TOKEN" | rclone obscure -)';
+function rcloneSteps(address, name, s3) {
+  const isS3 = s3 !== null && name !== '';
+  const remote = isS3
+    ? `s3 provider=Other 'endpoint=${endpointOf(s3)}' access_key_id=${name}`
+    : `webdav 'url=${address}' vendor=owncloud${name === '' ? '' : ` user=${name}`}`;
+  const secret = isS3 ? 'SECRET_ACCESS_KEY=$TOKEN' : 'PASS=$(echo "$TOKEN" | rclone obscure -)';
+  const token = `read -rs TOKEN && export RCLONE_CONFIG_RINGFS_${secret}`;
   return [
     line('rclone copies whole folders. These commands are for a terminal on Linux or a Mac.'),
-    copyable(
-      'Add this gateway',
-      `rclone config create ringfs webdav 'url=${address}' vendor=owncloud${user}`,
-    ),
+    isS3
+      ? line(RCLONE_BY_S3)
+      : line(warning('rclone can delete a file that it fails to replace.'), ` ${RCLONE_BY_WEBDAV}`),
+    copyable('Add this gateway', `rclone config create ringfs ${remote}`),
     ...(name === ''
       ? []
       : [copyable('Run this in each new terminal, then paste a token and press Enter', token)]),
@@ -124,10 +138,10 @@ function rcloneSteps(address, name) {
  * @param {S3} s3
  * @param {string} name
  */
-const s3Steps = ({ port, isEncrypted }, name) => [
+const s3Steps = (s3, name) => [
   line(
     'The secret key is a token. Choose path-style addressing, and any region. If you reach this page through a proxy, an administrator knows the endpoint.',
   ),
-  copyable('Endpoint', `${isEncrypted ? 'https' : 'http'}://${location.hostname}:${port}`),
+  copyable('Endpoint', endpointOf(s3)),
   copyable('Access key', name),
 ];
