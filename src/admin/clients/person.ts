@@ -49,6 +49,18 @@ export function namesakesOf({ name, squash }: ClientRights, clients: readonly Cl
   return clients.filter((each) => each.name !== name && actsAs(each, squash.uid)).map((each) => each.name);
 }
 
+/**
+ * Two entries of one directory are two people. An entry of LDAP and an account at a provider may be
+ * one.
+ */
+export const isAnotherPerson = (
+  { directory: theirs }: ClientRights,
+  hers: readonly ClientRights[],
+): boolean =>
+  hers.some(({ directory: own }) =>
+    (['ldapId', 'oidcId'] as const).some((id) => own?.[id] && theirs?.[id] && own[id] !== theirs[id]),
+  );
+
 /** Names with another user or none that may be hers too, by their name or their directory. */
 export function suspectsOf(
   hers: readonly string[],

@@ -14,10 +14,14 @@ export interface Ended {
   readonly links: number;
   /** Only for a person from a directory, whose next login makes the name again. */
   readonly mayReturn?: true;
+  /** Why her directory keeps her out at present. */
+  readonly barred?: string;
 }
 
-export const returnNotice = (name: string): string =>
-  `${name} can still log in with the account in the directory; disable it there, or take it out of the allowed group`;
+export const returnNotice = (name: string, barred: string | undefined): string =>
+  barred !== undefined
+    ? `${name} was barred: ${barred}; a login makes the name again only if the directory admits the account`
+    : `${name} can still log in with the account in the directory; disable it there, or take it out of the allowed group`;
 
 async function endsOf(cluster: ClusterClient, hers: readonly ClientRights[]): Promise<Ended[]> {
   const { links } = await askForLinks(cluster, { ask: undefined });
@@ -26,6 +30,7 @@ async function endsOf(cluster: ClusterClient, hers: readonly ClientRights[]): Pr
     credentials: credentialsOf(rights).map(({ label }) => label),
     links: links.filter(({ link }) => link?.maker === rights.name).length,
     ...(rights.directory && { mayReturn: true }),
+    ...(rights.directory?.barred !== undefined && { barred: rights.directory.barred }),
   }));
 }
 

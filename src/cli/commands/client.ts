@@ -55,7 +55,7 @@ export async function runClientRevoke(name: string, flags: RevokeFlags): Promise
   const clients = await change(flags, flags.dryRun === true ? undefined : { $case: 'revoke', value: name });
   if (flags.dryRun === true) await print(flags, [own], `would revoke ${name}`);
   else await print(flags, clients, `${name} is revoked`);
-  if (own.rights.directory !== undefined) warn(`warning: ${returnNotice(name)}`);
+  if (own.rights.directory !== undefined) warn(`warning: ${returnNotice(name, own.rights.directory.barred)}`);
   const others = namesakesOf(
     own.rights,
     clients.flatMap(({ rights }) => rights ?? []),

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { type OwnedFiles, ownedFiles, type Place } from '../../admin/clients/owned-files.ts';
-import { actsAs, suspectsOf, uidOfPerson } from '../../admin/clients/person.ts';
+import { actsAs, isAnotherPerson, suspectsOf, uidOfPerson } from '../../admin/clients/person.ts';
 import { returnNotice, revokeUid } from '../../admin/clients/revoke.ts';
 import { listRights } from '../../admin/cluster-client.ts';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
@@ -83,7 +83,8 @@ export async function revokePerson(who: string, flags: RevokeFlags): Promise<voi
     candidates.map((path) => posix.resolve('/', path)).filter((path) => path !== '/'),
     flags,
   );
-  const suspects = suspectsOf(names, files?.homes.map(({ path }) => path) ?? [], others);
+  const unsure = others.filter((other) => !isAnotherPerson(other, hers));
+  const suspects = suspectsOf(names, files?.homes.map(({ path }) => path) ?? [], unsure);
   const verb = didOrWould(flags, 'revoked', 'revoke');
   const lines = [
     ...revoked.map(
@@ -93,7 +94,7 @@ export async function revokePerson(who: string, flags: RevokeFlags): Promise<voi
     ...invitations.map((id) => `${verb} the invitation ${id}`),
     ...(revoked.length === 0 ? [`no name acts as the uid ${uid}`] : []),
     ...(suspects.length === 0 ? [] : [`These names stay, and may be hers too: ${suspects.join(', ')}`]),
-    ...revoked.flatMap(({ name, mayReturn }) => (mayReturn ? returnNotice(name) : [])),
+    ...revoked.flatMap(({ name, mayReturn, barred }) => (mayReturn ? returnNotice(name, barred) : [])),
     'A login on a machine with a mount still opens her files, so lock her account too.',
     ...(files === null ? [] : fileLines(uid, files)),
   ];
