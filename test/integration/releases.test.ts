@@ -272,7 +272,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
       const recorded: Expiring[] = JSON.parse(text(`${command}.json`))[field];
       const expected = recorded
         .filter(isOpen)
-        .map((each) => (command === 'link' ? { ...each, dead: false } : each));
+        .map((each) => (command === 'link' ? { ...each, dead: false, old: false } : each));
       assert.deepEqual((ask(command, 'list')[field] as Expiring[]).filter(isOpen), expected);
     }
     assert.match(ringfs('status', '--servers', source).stdout, /backup.*\/home/);

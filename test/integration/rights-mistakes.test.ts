@@ -35,12 +35,12 @@ function linksOf(logins: ReadonlyMap<string, TokenRights>): LinkRecords {
       const id = String(all.size).padStart(16, '0');
       const link = { ...wanted, id, maker: name, keyId: '', createdSec: 0, expiresSec: 2 ** 32 };
       all.set(id, { link, identity: logins.get(name)!.identity });
-      return Promise.resolve(link);
+      return Promise.resolve({ link });
     },
     list: () => Promise.resolve([]),
     revoke: () => Promise.resolve(),
     open: (secret) => Promise.resolve(all.get(secret)),
-    secretOf: (id) => id,
+    secretOf: ({ id }) => id,
   };
 }
 

@@ -1,10 +1,10 @@
 import { credentialsOf, type Generation, generationOf } from '../../core/namespace/credentials.ts';
-import type { ServerAddress } from '../../gen/ringfs/v1/admin.ts';
+import type { ClientState, ServerAddress } from '../../gen/ringfs/v1/admin.ts';
 import type { KeysRequest, ServerKeys } from '../../gen/ringfs/v1/keys.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { CallDenied, CallUnknown, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { askForClients, type ClusterClient } from '../cluster-client.ts';
+import { askForClients, askForLinks, type ClusterClient } from '../cluster-client.ts';
 import { deniedError } from '../no-servers.ts';
 import { NodeClient } from '../node-client.ts';
 
@@ -54,10 +54,13 @@ export async function surveyServers(cluster: ClusterClient): Promise<Survey> {
   };
 }
 
-/** A key or a token of a client, or a process with the cluster key itself. */
+/**
+ * A key or a token of a client, the links from her sessions, or a process with the cluster key
+ * itself.
+ */
 export interface Holder {
   readonly name: string;
-  readonly kind: 'key' | 'token' | 'cluster key';
+  readonly kind: 'key' | 'token' | 'links' | 'cluster key';
   readonly label: string | null;
   readonly state: Exclude<Generation, 'current'>;
   readonly connectedFrom: readonly string[];
@@ -92,7 +95,8 @@ export async function findHolders(
       connectedFrom: [...from],
     }));
   let unrecorded = 0;
-  for (const { rights, connectedFrom, connectedKeys } of await askForClients(cluster, undefined)) {
+  const clients = await askForClients(cluster, undefined);
+  for (const { rights, connectedFrom, connectedKeys } of clients) {
     if (rights === undefined) continue;
     for (const credential of credentialsOf(rights)) {
       const { keyId, label, isToken, issuer } = credential;
@@ -109,5 +113,19 @@ export async function findHolders(
       });
     }
   }
-  return { holders, unrecorded };
+  return { holders: [...holders, ...(await sessionLinks(cluster, clients))], unrecorded };
+}
+
+/**
+ * One holder for each person and state. Other links end with their token, which is a holder itself.
+ */
+async function sessionLinks(cluster: ClusterClient, clients: readonly ClientState[]): Promise<Holder[]> {
+  const pageKeys = new Set(clients.flatMap(({ rights }) => rights?.directory?.pageKeyId ?? []));
+  const holders = new Map<string, Holder>();
+  for (const { link, isOld, isDead } of (await askForLinks(cluster, { ask: undefined })).links) {
+    if (link === undefined || !pageKeys.has(link.keyId) || !(isOld || isDead)) continue;
+    const [name, state] = [link.maker, isDead ? 'dead' : 'old'] as const;
+    holders.set(`${name}/${state}`, { name, kind: 'links', label: null, state, connectedFrom: [] });
+  }
+  return [...holders.values()];
 }

@@ -17,10 +17,13 @@ const REMEDIES: Readonly<Record<`${Holder['state']} ${Holder['kind']}`, string>>
   'old key': 'an old key is renewed by its next mount, or on its machine by: ringfs key renew',
   'old token':
     'an old token needs a successor: ringfs client token NAME; then: ringfs client revoke NAME --only LABEL',
+  'old links':
+    'old links end with the old key; the page asks their makers to share again and to revoke them; see: ringfs link list',
   'old cluster key': 'a process with the old cluster key needs the rfs1. lines of a server in its key file',
   'dead key': 'the machine of a dead key joins again, with an invitation from: ringfs invite client NAME',
   'dead token':
     'a dead token is replaced by: ringfs client revoke NAME --only LABEL; then: ringfs client token NAME',
+  'dead links': 'dead links give 404, and the page asks their makers to share again; see: ringfs link list',
   'dead cluster key': 'connections with a dead key are closed by: ringfs key rotate --finish',
 };
 

@@ -13,30 +13,34 @@ async function rowsOf(flags: ClusterFlags, ask?: LinksRequest['ask']) {
   const { links } = await askForLinks(clientOf(flags), { ask }).catch((error: unknown) => {
     throw error instanceof FsError ? new CliError(error.reason, 'see: ringfs link list') : error;
   });
-  return links.flatMap(({ link, subtree, isDead: dead = false }) => {
+  return links.flatMap(({ link, subtree, isDead: dead = false, isOld: old = false }) => {
     if (link === undefined) return [];
     const { id, maker, isDirectory, createdSec, expiresSec } = link;
     // From the root of the tree, when the link was made.
     const path = `${subtree?.path.replace(/\/$/, '') ?? ''}${textOf(link.path)}` || '/';
     const type = isDirectory ? 'directory' : 'file';
-    return [{ id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec), dead }];
+    return [
+      { id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec), dead, old },
+    ];
   });
 }
 
 export async function runLinkList(name: string | undefined, flags: ClusterFlags): Promise<void> {
   const links = (await rowsOf(flags)).filter(({ maker }) => maker === (name ?? maker));
-  const cells = links.map(({ id, maker, type, path, expiresAt, dead }) => [
+  const cells = links.map(({ id, maker, type, path, expiresAt, dead, old }) => [
     id,
     maker,
     type === 'directory' && path !== '/' ? `${path}/` : path,
-    dead ? 'dead' : utcMinute(expiresAt),
+    dead ? 'dead' : `${utcMinute(expiresAt)}${old ? ', or with the old key' : ''}`,
   ]);
   const listed = links.length === 0 ? [] : table(['link', 'made by', 'for', 'expires'], cells);
   const dead = links.filter((link) => link.dead).length;
   const ended = dead === 0 ? '' : `; dead since the cluster key was replaced: ${dead}`;
+  const old = links.filter((link) => link.old).length;
+  const ending = old === 0 ? '' : `; ending with the old cluster key: ${old}`;
   report(flags, { links }, [
     ...listed,
-    `${numbered(links.length - dead, 'link is', 'links are')} open${ended}`,
+    `${numbered(links.length - dead, 'link is', 'links are')} open${ending}${ended}`,
   ]);
 }
 

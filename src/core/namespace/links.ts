@@ -1,7 +1,7 @@
 import { DAY } from '../../base/duration.ts';
 import type { ChangeLinks, ClientRights, SharedLink } from '../../gen/ringfs/v1/namespace.ts';
 import { clientsAmong } from './client-shelves.ts';
-import { holds } from './credentials.ts';
+import { credentialsOf, type Generation, generationOf, holds } from './credentials.ts';
 import { CLUSTER_KEY, LINKS_KEY } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
@@ -31,6 +31,21 @@ export function openLinks(
   });
 }
 
+const isFromSession = ({ keyId }: SharedLink, maker: ClientRights): boolean =>
+  keyId === maker.directory?.pageKeyId;
+
+/**
+ * A link ends with the cluster key of its token. One from a session ends with the key of its
+ * address.
+ */
+export function generationOfLink(
+  link: SharedLink,
+  maker: ClientRights,
+  accepted: readonly string[],
+): Generation {
+  return generationOf(credentialsOf(maker).find(({ keyId }) => keyId === link.keyId) ?? link, accepted);
+}
+
 /** Adding or revoking a link again changes nothing. */
 export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: ChangeLinks): ApplyOutcome {
   const revoked = new Set(revoke);
@@ -53,7 +68,8 @@ export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: 
       return refused(index, 'ENOSPC', `${maker.name} has ${LINKS_PER_MAKER_MAX} links; revoke one first`);
     }
     const mayFollow = levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.followingLinks;
-    links.push(mayFollow ? add : { ...add, follows: undefined });
+    const issuer = isFromSession(add, maker) ? add.issuer : undefined;
+    links.push({ ...add, follows: mayFollow ? add.follows : undefined, issuer });
     if (LINKS.encode({ links }).length > ROW_BYTES_MAX) {
       return refused(
         index,

@@ -201,6 +201,7 @@ export const linksRequest: Rule<LinksRequest> = message({
         isDirectory: free,
         path: bytesUpTo(LINK_PATH_BYTES_MAX),
         lifeSec: between(1, LINK_LIFE_SEC_MAX),
+        issuer: optional(fingerprint),
         follows: optional(
           message({
             at: optional(linkedName),

@@ -2,12 +2,13 @@ import { randomBytes } from 'node:crypto';
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { LruMap } from '../../base/lru-map.ts';
-import type { Links, LinksRequest, NewLink } from '../../gen/ringfs/v1/admin.ts';
+import type { LinkState, Links, LinksRequest, NewLink } from '../../gen/ringfs/v1/admin.ts';
 import type { SharedLink } from '../../gen/ringfs/v1/namespace.ts';
 import type { Login } from '../../gen/ringfs/v1/on_behalf.ts';
+import type { ClusterKey } from '../../io/tls/cluster-key.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { LinkRecords, OpenLink } from '../../protocols/http/links/link-records.ts';
+import type { LinkRecords, OpenLink, OwnLink } from '../../protocols/http/links/link-records.ts';
 import type { Tokens } from '../../protocols/http/login.ts';
 import { TOKEN_CLIENTS_AGE_MS } from '../limits.ts';
 
@@ -23,6 +24,8 @@ interface ClusterLinksComponents {
   readonly ask: (request: LinksRequest) => Promise<Links>;
 }
 
+const hasLink = (state: LinkState): state is LinkState & OwnLink => state.link !== undefined;
+
 /**
  * The key of the cluster proves the secret of a link, so a wrong one costs no request. The leader
  * says whether the link is open, and is asked again after TOKEN_CLIENTS_AGE_MS.
@@ -37,16 +40,16 @@ export class ClusterLinks implements LinkRecords {
     this.#c = components;
   }
 
-  async make(login: Login, wanted: Omit<NewLink, 'id'>): Promise<SharedLink> {
-    const value = { ...wanted, id: randomBytes(ID_BYTES).toString('hex') };
-    const link = (await this.#ask({ login, ask: { $case: 'add', value } })).links[0]?.link;
-    if (link === undefined) throw new FsError('ENOENT');
-    return link;
+  async make(login: Login, wanted: Omit<NewLink, 'id' | 'issuer'>): Promise<OwnLink> {
+    const value = { ...wanted, id: randomBytes(ID_BYTES).toString('hex'), issuer: this.#key.fingerprint };
+    const made = (await this.#ask({ login, ask: { $case: 'add', value } })).links.find(hasLink);
+    if (made === undefined) throw new FsError('ENOENT');
+    return made;
   }
 
-  async list(login: Login): Promise<readonly SharedLink[]> {
+  async list(login: Login): Promise<readonly OwnLink[]> {
     const { links, lost } = await this.#ask({ login, ask: undefined });
-    return [...lost, ...links].flatMap(({ link }) => link ?? []).sort((a, b) => a.createdSec - b.createdSec);
+    return [...lost, ...links].filter(hasLink).sort((a, b) => a.link.createdSec - b.link.createdSec);
   }
 
   async revoke(login: Login, id: string): Promise<void> {
@@ -77,8 +80,14 @@ export class ClusterLinks implements LinkRecords {
     return maker && { ...state, identity: maker.identity };
   }
 
-  secretOf(id: string): string {
-    return defined(this.#c.keys.clusterKey, 'a login needs the key of the cluster').secretOfLink(id);
+  secretOf({ id, issuer }: SharedLink): string {
+    return (this.#key.singles.find(({ fingerprint }) => fingerprint === issuer) ?? this.#key).secretOfLink(
+      id,
+    );
+  }
+
+  get #key(): ClusterKey {
+    return defined(this.#c.keys.clusterKey, 'a login needs the key of the cluster');
   }
 
   #ask(request: LinksRequest): Promise<Links> {

@@ -122,7 +122,7 @@ export class ClusterPeople implements PeopleChores {
         endsWithIt: endingWith(rights, each.keyId)
           .slice(1)
           .map(({ keyId }) => keyId),
-        links: links.filter(({ link }) => link?.keyId === each.keyId).length,
+        links: links.filter(({ link, isDead }) => link?.keyId === each.keyId && isDead !== true).length,
         isConnected: connectedKeys.includes(each.keyId),
         isThisLogin: login?.name === name && login.keyId === each.keyId,
       }));

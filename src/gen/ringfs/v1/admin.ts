@@ -750,7 +750,11 @@ export interface NewLink {
   isDirectory: boolean;
   path: Uint8Array;
   lifeSec: number;
-  follows?: FollowedFile | undefined;
+  follows?:
+    | FollowedFile
+    | undefined;
+  /** fingerprint of the cluster key that makes its address */
+  issuer?: string | undefined;
 }
 
 export interface LinksReply {
@@ -780,8 +784,12 @@ export interface LinkState {
   subtree?:
     | Subtree
     | undefined;
-  /** a new cluster key has ended its token; only in the list of all links */
-  isDead?: boolean | undefined;
+  /** a new cluster key has ended it; never in the answer to `find` */
+  isDead?:
+    | boolean
+    | undefined;
+  /** it ends with the cluster key that is being replaced */
+  isOld?: boolean | undefined;
 }
 
 export interface LinkRefusal {
@@ -5535,7 +5543,15 @@ export const LinksRequest: MessageFns<LinksRequest> = {
 };
 
 function createBaseNewLink(): NewLink {
-  return { id: "", ino: 0, isDirectory: false, path: new Uint8Array(0), lifeSec: 0, follows: undefined };
+  return {
+    id: "",
+    ino: 0,
+    isDirectory: false,
+    path: new Uint8Array(0),
+    lifeSec: 0,
+    follows: undefined,
+    issuer: undefined,
+  };
 }
 
 export const NewLink: MessageFns<NewLink> = {
@@ -5557,6 +5573,9 @@ export const NewLink: MessageFns<NewLink> = {
     }
     if (message.follows !== undefined) {
       FollowedFile.encode(message.follows, writer.uint32(50).fork()).join();
+    }
+    if (message.issuer !== undefined) {
+      writer.uint32(58).string(message.issuer);
     }
     return writer;
   },
@@ -5620,6 +5639,14 @@ export const NewLink: MessageFns<NewLink> = {
             }
 
             message.follows = FollowedFile.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.issuer = reader.string();
             continue;
           }
         }
@@ -5774,7 +5801,7 @@ export const Links: MessageFns<Links> = {
 };
 
 function createBaseLinkState(): LinkState {
-  return { link: undefined, subtree: undefined, isDead: undefined };
+  return { link: undefined, subtree: undefined, isDead: undefined, isOld: undefined };
 }
 
 export const LinkState: MessageFns<LinkState> = {
@@ -5787,6 +5814,9 @@ export const LinkState: MessageFns<LinkState> = {
     }
     if (message.isDead !== undefined) {
       writer.uint32(24).bool(message.isDead);
+    }
+    if (message.isOld !== undefined) {
+      writer.uint32(32).bool(message.isOld);
     }
     return writer;
   },
@@ -5826,6 +5856,14 @@ export const LinkState: MessageFns<LinkState> = {
             }
 
             message.isDead = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isOld = reader.bool();
             continue;
           }
         }

@@ -1258,7 +1258,11 @@ export interface SharedLink {
   createdSec: number;
   expiresSec: number;
   /** absent: `ino` never changes. Needs level 7. */
-  follows?: FollowedFile | undefined;
+  follows?:
+    | FollowedFile
+    | undefined;
+  /** of a link from a session: fingerprint of the cluster key that has made its address. Needs level 7. */
+  issuer?: string | undefined;
 }
 
 /** What a link needs to follow its file through a save (core/namespace/follow-links.ts). */
@@ -10453,6 +10457,7 @@ function createBaseSharedLink(): SharedLink {
     createdSec: 0,
     expiresSec: 0,
     follows: undefined,
+    issuer: undefined,
   };
 }
 
@@ -10484,6 +10489,9 @@ export const SharedLink: MessageFns<SharedLink> = {
     }
     if (message.follows !== undefined) {
       FollowedFile.encode(message.follows, writer.uint32(74).fork()).join();
+    }
+    if (message.issuer !== undefined) {
+      writer.uint32(82).string(message.issuer);
     }
     return writer;
   },
@@ -10571,6 +10579,14 @@ export const SharedLink: MessageFns<SharedLink> = {
             }
 
             message.follows = FollowedFile.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.issuer = reader.string();
             continue;
           }
         }

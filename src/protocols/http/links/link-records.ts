@@ -8,11 +8,19 @@ export interface OpenLink extends LinkState {
   readonly identity: Identity | undefined;
 }
 
+/** A link as its maker sees it. */
+export interface OwnLink extends Pick<LinkState, 'isOld' | 'isDead'> {
+  readonly link: SharedLink;
+}
+
 /** The links of a cluster. The methods that wait throw FsError, EAGAIN without a leader. */
 export interface LinkRecords {
-  make(login: Login, wanted: Omit<NewLink, 'id'>): Promise<SharedLink>;
-  /** The open links of a person, oldest first, also those that have lost their files. */
-  list(login: Login): Promise<readonly SharedLink[]>;
+  make(login: Login, wanted: Omit<NewLink, 'id' | 'issuer'>): Promise<OwnLink>;
+  /**
+   * The open links of a person, oldest first, also those that have lost their files or their
+   * cluster key.
+   */
+  list(login: Login): Promise<readonly OwnLink[]>;
   /** Throws ENOENT unless the link is one of this person. */
   revoke(login: Login, id: string): Promise<void>;
   /**
@@ -20,5 +28,5 @@ export interface LinkRecords {
    * unless the caller has found that one to be outdated.
    */
   open(secret: string, options?: { readonly isOutdated: boolean }): Promise<OpenLink | undefined>;
-  secretOf(id: string): string;
+  secretOf(link: SharedLink): string;
 }

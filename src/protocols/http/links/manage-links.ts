@@ -17,7 +17,7 @@ import { GatewayError } from '../errors.ts';
 import { onlyInPresent } from '../past.ts';
 import { encodeName, encodePath, parsePath } from '../path.ts';
 import { empty, json } from '../replies.ts';
-import type { LinkRecords } from './link-records.ts';
+import type { LinkRecords, OwnLink } from './link-records.ts';
 import { isGone, targetOf } from './link-target.ts';
 import { LINK_PREFIX } from './serve-link.ts';
 
@@ -74,13 +74,16 @@ async function makeLink(call: Call, { rest, query, signal }: HttpRequest): Promi
 /** GET /v1/links */
 async function listLinks(call: Call, { signal }: HttpRequest): Promise<HttpReply> {
   const links = await call.links.list(call.login);
-  const describe = async (link: SharedLink): Promise<object> =>
-    describeLink(call, link, await problemOf(call.context.tree, link, signal));
+  const describe = async (own: OwnLink): Promise<object> =>
+    describeLink(call, own, own.isDead ? 'ended' : await problemOf(call.context.tree, own.link, signal));
   return json(200, { links: (await Promise.all(links.map(describe))).reverse() });
 }
 
-/** Why a link gives 404: its file is gone, or is at present out of its maker's reach. */
-type Problem = 'lost' | 'unreadable';
+/**
+ * Why a link gives 404: its file is gone or at present out of its maker's reach, or its cluster key
+ * has ended.
+ */
+type Problem = 'lost' | 'unreadable' | 'ended';
 
 async function problemOf(tree: Tree, link: SharedLink, signal: AbortSignal): Promise<Problem | null> {
   if (await isGone(tree, link.ino, signal)) return 'lost';
@@ -98,16 +101,22 @@ async function revokeLink({ links, login }: Call, { query }: HttpRequest): Promi
   return empty(204);
 }
 
-function describeLink({ links, login }: Call, link: SharedLink, problem: Problem | null): object {
+function describeLink(
+  { links, login }: Call,
+  { link, isOld, isDead }: OwnLink,
+  problem: Problem | null,
+): object {
   const names = splitNames(link.path);
   const name = link.isDirectory ? '' : encodeName(names.at(-1)!);
   return {
     id: link.id,
     // The thief of one token must not get addresses that outlive its revocation.
-    url: link.keyId === login.keyId ? `${LINK_PREFIX}${links.secretOf(link.id)}/${name}` : null,
+    url:
+      link.keyId === login.keyId && isDead !== true ? `${LINK_PREFIX}${links.secretOf(link)}/${name}` : null,
     path: encodePath(names),
     type: link.isDirectory ? 'directory' : 'file',
     problem,
+    endsWithKey: isOld === true,
     maker: link.maker,
     createdAt: new Date(link.createdSec * 1000).toISOString(),
     expiresAt: new Date(link.expiresSec * 1000).toISOString(),

@@ -24,13 +24,19 @@ import { ask, messageOf } from './requests.js';
 
 /**
  * `url` is null if another token of this person has made the link.
- * @typedef {{ id: string, url: string | null, path: string, type: string, expiresAt: string, problem: 'lost' | 'unreadable' | null }} Link
+ * @typedef {{ id: string, url: string | null, path: string, type: string, expiresAt: string, problem: keyof typeof PROBLEMS | null, endsWithKey: boolean }} Link
  */
 
 const PROBLEMS = {
   lost: 'This link no longer works. What it showed was deleted, or replaced by something else.',
   unreadable: 'This link does not work at present, because you cannot read what it shows.',
+  ended:
+    'This link no longer works, because an administrator has replaced the key of the cluster. Share it again, and send the new address.',
 };
+const ENDING =
+  'This link will soon stop working, because an administrator is replacing the key of the cluster. Share it again and send the new address, then revoke this link.';
+const ENDING_WITH_TOKEN =
+  'This link will soon stop working, because an administrator is replacing the key of the cluster. Ask for a new token, and then share it again.';
 
 const nameOf = (/** @type {Link} */ { path }) => nameIn(path) || 'All files';
 
@@ -96,7 +102,9 @@ export function share({ path, name, type }) {
       if (byId('sharing-form').onsubmit !== submit) return;
       for (const element of [button, byId('sharing-choice')]) element.hidden = true;
       byId('sharing-link').replaceChildren(addressOf(link, said));
-      said.textContent = `It expires on ${dateOf(link.expiresAt)}. You can revoke it under Links.`;
+      said.textContent = link.endsWithKey
+        ? ENDING_WITH_TOKEN
+        : `It expires on ${dateOf(link.expiresAt)}. You can revoke it under Links.`;
       byId('sharing-link').querySelector('button')?.focus();
     } catch (error) {
       said.textContent = visible(messageOf(error));
@@ -130,7 +138,11 @@ function rowOf(link) {
   return tableRow(
     make('th', { scope: 'row', class: 'long' }, withIcon({ name, type }, named)),
     cell('time', `in ${spanOf(Date.parse(expiresAt) - Date.now())}`, ...note(dateOf(expiresAt))),
-    cell('long', addressOf(link, byId('links-said'))),
+    cell(
+      'long',
+      addressOf(link, byId('links-said')),
+      ...note(link.endsWithKey && link.problem === null ? ENDING : ''),
+    ),
     cell(
       'acts',
       plainButton('Revoke', `the link to ${name}`, () => revoke(link)),

@@ -1,13 +1,16 @@
 import { FsError } from '../../../base/errno.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { readClientsAmong } from '../../../core/namespace/client-shelves.ts';
-import { credentialsOf, generationOf } from '../../../core/namespace/credentials.ts';
-import { LINKS_PER_MAKER_MAX, openLinks, readLinks } from '../../../core/namespace/links.ts';
+import {
+  generationOfLink,
+  LINKS_PER_MAKER_MAX,
+  openLinks,
+  readLinks,
+} from '../../../core/namespace/links.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { LinkState, Links, LinksRequest } from '../../../gen/ringfs/v1/admin.ts';
-import type { ClientRights, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { proposeOrFail } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -31,41 +34,32 @@ export async function manageLinks(
   await replica.readBarrier();
   const now = clusterTime(timers);
   const nowSec = now.sec;
-  const list = async (id?: string): Promise<Found & { readonly dead: string[] }> => {
-    const found = await find(replica.state, nowSec, accepted, { id, maker: login?.name });
-    // Only an administrator sees dead links.
-    if (login === undefined && ask === undefined) return { ...found, dead: [] };
-    const isAlive = ({ isDead }: LinkState): boolean => isDead !== true;
-    const dead = idsOf([...found.links, ...found.lost].filter((state) => !isAlive(state)));
-    return { links: found.links.filter(isAlive), lost: found.lost.filter(isAlive), dead };
-  };
+  const list = (id?: string): Promise<Found> =>
+    find(replica.state, nowSec, accepted, { id, maker: login?.name });
   if (ask?.$case === 'add') {
     if (login === undefined) throw new FsError('EINVAL', 'a link needs a maker');
     const { lifeSec, ...target } = ask.value;
     const { name: maker, keyId } = login;
     const add = { ...target, maker, keyId, createdSec: nowSec, expiresSec: nowSec + lifeSec };
-    // A lost link stays for its maker to see, until she needs its room.
-    const { links, lost, dead } = await list();
+    // A lost or dead link stays for its maker to see, until she needs its room.
+    const { links, lost } = await list();
     const isFull = links.length + lost.length >= LINKS_PER_MAKER_MAX;
-    const revoke = [...dead, ...(isFull ? idsOf(lost).slice(0, 1) : [])];
+    const revoke = isFull ? idsOf([...links.filter(({ isDead }) => isDead), ...lost]).slice(0, 1) : [];
     await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke, add } });
   } else if (ask?.$case === 'revoke') {
-    const { links, lost, dead } = await list(ask.value);
-    if (links.length + lost.length + dead.length === 0) throw new FsError('ENOENT', 'there is no such link');
+    const { links, lost } = await list(ask.value);
+    if (links.length + lost.length === 0) throw new FsError('ENOENT', 'there is no such link');
     await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke: [ask.value] } });
   }
   const only = ask?.$case === 'add' ? ask.value.id : ask?.value;
   const { links, lost } = await list(only);
-  return { links, lost, nowMs: msOfInstant(now) };
+  const isShown = ({ isDead }: LinkState): boolean => ask?.$case !== 'find' || isDead !== true;
+  return { links: links.filter(isShown), lost: lost.filter(isShown), nowMs: msOfInstant(now) };
 }
 
 type Found = Pick<Links, 'links' | 'lost'>;
 
 const idsOf = (states: readonly LinkState[]): string[] => states.flatMap(({ link }) => link?.id ?? []);
-
-/** A link ends with the token that has made it. */
-const hasDeadToken = ({ keyId }: SharedLink, maker: ClientRights, accepted: readonly string[]): boolean =>
-  credentialsOf(maker).some((each) => each.keyId === keyId && generationOf(each, accepted) === 'dead');
 
 async function find(
   state: RowSource,
@@ -92,7 +86,8 @@ async function find(
   const states = open.map(({ link, maker }) => ({
     link,
     subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
-    isDead: hasDeadToken(link, maker, accepted) || undefined,
+    isDead: generationOfLink(link, maker, accepted) === 'dead' || undefined,
+    isOld: generationOfLink(link, maker, accepted) === 'old' || undefined,
   }));
   return {
     links: states.filter(({ link }) => living.has(link.ino)),
