@@ -102,7 +102,7 @@ export function connectionSteps({ name, home, s3 }) {
         logIn,
       ),
     ),
-    way('rclone', ...rcloneSteps(address, name, hasS3 ? s3 : null)),
+    way('rclone', ...rcloneSteps(address, name, hasS3 && (s3.isEncrypted || !isSecure) ? s3 : null)),
     ...(hasS3 ? [way('S3', ...s3Steps(s3, name))] : []),
   ];
 }
