@@ -3,6 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { after, before, describe, it } from 'node:test';
 import type { Page } from 'playwright-core';
+import { deferred } from '../../src/base/async.ts';
 import { connect } from '../../src/library/index.ts';
 import { assertAccessible, launched, photograph } from '../support/browser/browser.ts';
 import { cookieIn, messageIn, sessionOf, setLogin, tryPassword } from '../support/login/logins.ts';
@@ -75,10 +76,16 @@ async function allAnswer(works: boolean, { device, link }: { device: string; lin
 const statusSays = (pattern: RegExp, isSaid: boolean): Promise<unknown> =>
   until(`status and ${pattern}`, async () => pattern.test((await site.run('status')).stdout) === isSaid);
 
+const isBarred = (name: string, pattern: RegExp | null): Promise<unknown> =>
+  until(`${name} is barred by ${pattern}`, async () => {
+    const { barred } = await clientOf(name);
+    return pattern === null ? barred === null : pattern.test(barred ?? '');
+  });
+
 describe('login by LDAP', () => {
   it('stores nothing unless its test passes', async () => {
     const [url, , , ...bind] = ldap.flags();
-    await fails(/certificate.*--ca-file/s, 'login', 'ldap', url!, ...bind);
+    await fails(/^(?!.*system-ca).*certificate.*--ca-file/s, 'login', 'ldap', url!, ...bind);
     await fails(/certificate.*--ca-file/s, 'login', 'ldap', ldap.startTlsUrl, ...bind);
     for (const each of [ldap.url, ldap.startTlsUrl]) {
       await fails(/does not match/, 'login', 'ldap', ...ldap.flags(each.replace('127.0.0.1', 'localhost')));
@@ -88,6 +95,9 @@ describe('login by LDAP', () => {
       [/refuses the password of cn=reader/, '--bind-password-file', wrong],
       [/password of cn=reader.* is empty/, '--bind-password-file', site.file('empty', '\n')],
       [/no group nobody/, '--allow-group', 'nobody'],
+      [/given twice/, '--allow-group', 'staff', '--allow-group', 'lab'],
+      [/given twice/, '--admin-group', 'staff', '--admin-group', 'lab'],
+      [/write 50M or 50G.*at least 64K/s, '--homes', '--home-quota', '50'],
       [/shows no entry ou=x/, '--base', 'ou=x,dc=example,dc=org'],
       [/shows no person/, '--filter', '(sn=nobody)'],
       [/bob may not log in: .* not in the group lab/, '--allow-group', 'lab', '--test', 'bob'],
@@ -220,7 +230,7 @@ describe('login by LDAP', () => {
     ] as const;
     for (const [name, uid, gid] of refused) {
       await ldap.addPerson(name, uid, gid);
-      await isRefused(name, /of the system|of root/);
+      await isRefused(name, /of the system|below --min-uid 1000|of root/);
     }
     const others = { ops: ['--root'], web: ['--machine'], zoe: ['--squash', '2999:2999'] };
     for (const [at, [name, rights]] of Object.entries(others).entries()) {
@@ -230,6 +240,7 @@ describe('login by LDAP', () => {
       assert.equal((await whoIs(await sessionOf(site, name))).name, `${name}-2`);
       assert.deepEqual(await clientOf(name), earlier);
     }
+    assert.match((await site.run('login', 'test', 'zoe')).stderr, /zoe has the name zoe-2 in this cluster/);
     await fails(/come from a directory/, 'client', 'set', 'alice', '--root');
     await fails(/come from a directory/, 'client', 'add', 'alice', '--machine');
   });
@@ -288,6 +299,71 @@ describe('login by LDAP', () => {
     await site.ok('login', 'rebind', 'erin');
     assert.equal((await whoIs(await sessionOf(site, 'heir'))).name, 'erin');
     await allAnswer(true, belongings);
+  });
+
+  it('follows the entry of a person who was added by hand, and never logs in', async () => {
+    const add = (name: string, uid: number) => site.token('add', name, '--token', '--squash', `${uid}:77`);
+    const [stranger, token] = [await add('guest', 2302), await add('quinn', 2301)];
+    await ldap.addPerson('guest', 2399, 3000, { shadowExpire: '1' });
+    // She is not in the allowed group.
+    await ldap.addPerson('quinn', 2301, 3005);
+    await isBarred('quinn', null);
+    await site.ok('client', 'set', 'quinn', '--squash', '2301:78');
+    await ldap.set(personDn('quinn'), 'pwdAccountLockedTime', LOCKED);
+    await site.answers(401, '/v1/login', { token });
+    await ldap.set(personDn('quinn'), 'pwdAccountLockedTime');
+    await site.answers(200, '/v1/login', { token });
+    assert.deepEqual((await whoIs(token)).owner, { uid: 2301, gid: 78 });
+    await ldap.remove(personDn('quinn'));
+    await site.answers(401, '/v1/login', { token });
+    await site.done('/v1/login', { token: stranger });
+    await site.ok('login', 'rebind', 'quinn');
+    await site.answers(200, '/v1/login', { token });
+  });
+
+  it('refuses settings that bar people, warns while many are barred, and forgets old reasons', async () => {
+    await fails(
+      /bar \d+ people.*alice: .*no such account.*--force/s,
+      'login',
+      'ldap',
+      '--id-attribute',
+      'cn',
+    );
+    await fails(/bob: the uid 2002 .* below --min-uid 10000/, 'login', 'ldap', '--min-uid', '10000');
+    await site.ok('login', 'ldap', '--min-uid', '10000', '--force');
+    await statusSays(
+      /LDAP has barred \d+ of \d+ people, most often because the uid is below --min-uid/,
+      true,
+    );
+    await isBarred('ops-2', /--min-uid/);
+    await site.ok('login', 'ldap', '--min-uid', '1000');
+    await statusSays(/has barred/, false);
+    await isBarred('ops-2', null);
+  });
+
+  it('binds people to their new ids without a login', async () => {
+    const token = await site.token('token', 'alice');
+    await site.ok('login', 'ldap', '--id-attribute', 'cn', '--force');
+    await site.answers(401, '/v1/login', { token });
+    assert.match(await site.ok('login', 'rebind', '--all'), /devices and links stop until she logs in/);
+    await site.answers(200, '/v1/login', { token });
+    await isBarred('ops-2', null);
+    // The entry with her uid has another name.
+    await isBarred('erin', /waits for a new login/);
+    await site.ok('login', 'ldap', '--id-attribute', 'entryUUID', '--force');
+    await site.ok('login', 'rebind', '--all');
+    await isBarred('alice', null);
+  });
+
+  it('takes a missing group for an outage', async () => {
+    const token = await sessionOf(site, 'alice');
+    await ldap.remove(groupDn('staff'));
+    await statusSays(/log in by LDAP/, true);
+    assert.match(await site.ok('login', 'show'), /no longer shows the group staff/);
+    assert.equal((await tryPassword(site, { name: 'alice', password: passwordOf('alice') })).status, 503);
+    await site.done('/v1/login', { token });
+    await ldap.addGroup('staff', 3000, []);
+    await statusSays(/log in by LDAP/, false);
   });
 
   it('ends a session after its time', async () => {
@@ -352,6 +428,13 @@ describe('login by OpenID Connect', () => {
     );
     await fails(/certificate.*--ca-file/s, 'login', 'oidc', ...provider.flags().slice(0, -2));
     await fails(/https:\/\//, 'login', 'oidc', 'http://login.example.org');
+    await fails(
+      /calls its issuer https:\S+\d, so/,
+      'login',
+      'oidc',
+      `${provider.issuer}/alias/`,
+      ...provider.flags().slice(1),
+    );
     await fails(/--email-domain/, 'login', 'oidc', ...provider.flags(), '--ids', 'machine');
     const policy = [
       '--allow-group',
@@ -438,6 +521,7 @@ describe('login by OpenID Connect', () => {
     assert.equal((await site.ask(back.pathname + back.search)).status, 400);
     child.stdin.end(`${back.href}\n`);
     assert.deepEqual(await once(child, 'close'), [0, null], printed);
+    assert.match(printed, /the claim groups has the groups files, lab/);
     assert.match(printed, /pia may log in: uid 2103/);
     await providerSession('sub-pia');
     assert.match((await site.run('client', 'revoke', 'pia')).stderr, /pia can still log in/);
@@ -452,6 +536,36 @@ describe('login by OpenID Connect', () => {
     await providerRefuses('sub-thief', /uid 2101 belongs to olga/);
     provider.accounts.set('sub-thief', { ...olga, uidNumber: 0 });
     await providerRefuses('sub-thief', /one of the system/);
+  });
+
+  it('keeps the groups of LDAP for a person of both ways, and bars her when LDAP does', async () => {
+    await sessionOf(site, 'alice');
+    const { groups } = await clientOf('alice');
+    provider.accounts.set('sub-alice', { ...olga, preferred_username: 'alice', uidNumber: 2001 });
+    const token = await providerSession('sub-alice');
+    assert.deepEqual((await clientOf('alice')).groups, groups);
+    await ldap.set(personDn('alice'), 'pwdAccountLockedTime', LOCKED);
+    await site.answers(401, '/v1/login', { token });
+    await providerRefuses('sub-alice', /LDAP has closed the account/);
+    await ldap.set(personDn('alice'), 'pwdAccountLockedTime');
+    await isBarred('alice', null);
+    await fails(/olga: .* below --min-uid/, 'login', 'oidc', '--min-uid', '3000');
+    await fails(/--way ldap or/, 'login', 'rebind', '--all');
+  });
+
+  it('stores a token that comes late, and tells of one that was lost', async (t) => {
+    t.after(() => (provider.beforeRenewal = undefined));
+    const release = deferred();
+    let renewals = 0;
+    provider.beforeRenewal = (sub) => (sub === 'sub-alice' && ++renewals === 1 ? release.promise : undefined);
+    await statusSays(/log in by OpenID Connect/, true);
+    const given = provider.refreshTokens.length;
+    await until('the others are checked', () => provider.refreshTokens.length > given + 2);
+    release.resolve();
+    await until('her next token is used', () => renewals > 1);
+    assert.equal((await clientOf('alice')).barred, null);
+    provider.beforeRenewal = (sub, response) => void (sub === 'sub-alice' && response.destroy());
+    await isBarred('alice', /unknown outcome/);
   });
 
   it('lets nobody in while the servers hang, says so, and takes nothing away', async () => {

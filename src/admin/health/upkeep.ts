@@ -1,6 +1,7 @@
 /** Risks that need an administrator soon, and that are no reason to keep a server running. */
 
 import { WAY_NAMES, type Way } from '../../core/login/binding.ts';
+import { LOCKOUT_SEC } from '../../core/login/lockouts.ts';
 import { FINISH_RESTORE, isFilling, STILL_FILLING, TAKE_OVER } from '../../core/namespace/restoration.ts';
 import { formatBytes } from '../../text/output.ts';
 import { formatDuration } from '../../text/values.ts';
@@ -23,6 +24,7 @@ export function upkeepRisks(servers: readonly ServerReport[], leader: ServerRepo
     ...alertRisks(leader),
     ...gatewayRisks(servers, leader),
     ...loginRisks(leader),
+    ...lockoutRisks(leader),
   ];
   return risks.map((risk) => ({ ...risk, isUpkeep: true }));
 }
@@ -69,6 +71,14 @@ function loginRisks({ id, loginOutages }: ServerReport): Finding[] {
         : `${id} cannot check the people who log in by ${WAY_NAMES[way as Way]}`;
     const effect = 'so logins may fail, and a disabled person keeps her access';
     return about(`login ${way}`, warning(`${what}, ${effect}`, 'find the reason with: ringfs login show'));
+  });
+}
+
+function lockoutRisks({ loginOutages }: ServerReport): Finding[] {
+  return (loginOutages?.lockouts ?? []).map(({ way, barred, people, reason, advice }) => {
+    const what = `the check of ${WAY_NAMES[way as Way]} has barred ${barred} of ${people} people, most often because ${reason}`;
+    const end = `if they have left, revoke them, or this ends after ${formatDuration(LOCKOUT_SEC * 1_000)}`;
+    return about(`lockout ${way}`, warning(what, `${advice}; ${end}; see: ringfs login show`));
   });
 }
 

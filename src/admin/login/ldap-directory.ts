@@ -1,15 +1,23 @@
 import { CLOSING_ATTRIBUTES, whyClosed } from '../../core/login/closed-account.ts';
-import { judge, type Verdict } from '../../core/login/policy.ts';
-import type { LdapSettings } from '../../gen/ringfs/v1/login.ts';
+import { idOf, judge, type Verdict } from '../../core/login/policy.ts';
+import { REMOVED } from '../../core/login/reasons.ts';
+import { bytesOfSid, idOfSid } from '../../core/login/sids.ts';
+import type { LdapSettings, LoginPolicy, NamedGroup } from '../../gen/ringfs/v1/login.ts';
 import { DirectoryError } from '../../io/login/directory-error.ts';
 import { type Condition, LdapConnection, type LdapEntry } from '../../io/login/ldap-connection.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { type GroupReader, PosixGroups, WindowsGroups } from './ldap-groups.ts';
+import { GROUP_CLASSES, type GroupReader, PosixGroups, sidOf, WindowsGroups } from './ldap-groups.ts';
 
 type Clock = Pick<Timers, 'wallTime'>;
 
-const REMOVED = 'the directory has no such account';
 const ID_ATTRIBUTES = ['uidNumber', 'gidNumber', 'objectSid', 'primaryGroupID'];
+
+interface Account {
+  readonly entry: LdapEntry;
+  /** In lower case. */
+  readonly names: readonly string[];
+  readonly uid: number | undefined;
+}
 
 /** Connects to the first server that works. Throws DirectoryError. */
 export async function connectToLdap(settings: LdapSettings): Promise<LdapConnection> {
@@ -68,6 +76,7 @@ export class LdapDirectory {
 
   /** Undefined if the name or the password is wrong. It must be the last call. */
   async logIn(typed: string, password: string): Promise<Verdict | undefined> {
+    await this.#needGroup(this.#settings.policy!.allowed, '--allow-group');
     const found = await this.#one(this.#named(typed));
     // Her own bind might not be allowed to read groups.
     const verdict = found && (await this.verdictOf(found));
@@ -76,6 +85,7 @@ export class LdapDirectory {
 
   /** As `logIn`, without the password. */
   async byTypedName(typed: string): Promise<Verdict> {
+    await this.probe();
     return await this.verdictOf(await this.#one(this.#named(typed)));
   }
 
@@ -85,18 +95,54 @@ export class LdapDirectory {
 
   /** By their ids, with one search. */
   async entriesOf(ids: readonly string[]): Promise<ReadonlyMap<string, LdapEntry>> {
+    if (ids.length === 0) return new Map();
     const any = ids.map((id): Condition => [this.#settings.idAttribute, Buffer.from(id, 'hex')]);
-    return new Map((await this.#people({ any })).map((entry) => [this.#idOf(entry), entry]));
+    return new Map((await this.#people({ any })).map((entry) => [this.idOf(entry), entry]));
   }
 
-  /** A directory without any person is broken, or hides them. That must not bar everybody. */
+  /** The entries with these names of accounts, with one search. */
+  async accountsOf(names: readonly string[]): Promise<Account[]> {
+    if (names.length === 0) return [];
+    const entries = await this.#people({ any: names.map((name): Condition => [this.#account, name]) });
+    return entries.map((entry) => ({
+      entry,
+      names: entry.bytes(this.#account).map((name) => name.toString().toLowerCase()),
+      uid: this.#settings.mapsSids ? idOfSid(sidOf(entry) ?? '') : idOf(entry.text('uidNumber')),
+    }));
+  }
+
+  /** A directory without any person or a group of the policy is broken. That must bar nobody. */
   async probe(): Promise<void> {
     const [any] = await this.#people(peopleOf(this.#settings), 1);
-    const { base, idAttribute } = this.#settings;
+    const { base, idAttribute, policy } = this.#settings;
     if (any === undefined) throw new DirectoryError(`the directory shows no person below ${base}`);
-    if (this.#idOf(any) === '') {
+    if (this.idOf(any) === '') {
       throw new DirectoryError(`the directory shows no ${idAttribute} of ${any.dn}`);
     }
+    await this.#needGroup(policy!.allowed, '--allow-group');
+    await this.#needGroup(policy!.administrators, '--admin-group');
+  }
+
+  async #needGroup(group: NamedGroup | undefined, flag: string): Promise<void> {
+    if (group === undefined) return;
+    const { name, id } = group;
+    // A group of Active Directory counts wherever it is in the domain.
+    const search = id.startsWith('S-')
+      ? {
+          base: this.#settings.base.replace(/^.*?(?=\bdc=)/i, ''),
+          where: ['objectSid', Buffer.from(bytesOfSid(id))] as const,
+        }
+      : { base: id, where: GROUP_CLASSES };
+    const found = await this.#connection.search({
+      ...search,
+      attributes: ['cn'],
+      countMax: 1,
+      mayLack: true,
+    });
+    if (found.length > 0) return;
+    throw new DirectoryError(
+      `the directory no longer shows the group ${name}; restore it, or set ${flag} again`,
+    );
   }
 
   #named(typed: string): Condition {
@@ -122,21 +168,29 @@ export class LdapDirectory {
     });
   }
 
-  #idOf(entry: LdapEntry): string {
+  /** Empty if the entry has none. */
+  idOf(entry: LdapEntry): string {
     return entry.bytes(this.#settings.idAttribute)[0]?.toString('hex') ?? '';
   }
 
-  async verdictOf(found: LdapEntry | undefined): Promise<Verdict> {
+  /** Undefined if the account is open. */
+  whyClosed(found: LdapEntry): string | undefined {
+    return whyClosed((attribute) => found.text(attribute), this.#clock.wallTime().sec * 1_000);
+  }
+
+  async verdictOf(
+    found: LdapEntry | undefined,
+    policy: LoginPolicy = this.#settings.policy!,
+  ): Promise<Verdict> {
     if (found === undefined) return { refusal: REMOVED };
-    const ldapId = this.#idOf(found);
+    const ldapId = this.idOf(found);
     if (ldapId === '') return { refusal: `the account has no ${this.#settings.idAttribute}` };
-    const closed = whyClosed((attribute) => found.text(attribute), this.#clock.wallTime().sec * 1_000);
     const entry = {
       name: found.text(this.#account) ?? '',
       ldapId,
-      closed,
+      closed: this.whyClosed(found),
       ...(await this.#groups.idsOf(found)),
     };
-    return judge(entry, this.#settings.policy!);
+    return judge(entry, policy);
   }
 }

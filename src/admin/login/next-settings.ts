@@ -148,10 +148,11 @@ export function nextOidc(
   const policy = nextPolicy(before?.policy ?? { ...FIRST_POLICY, checkSec: CHECK_SEC.oidc }, change);
   const inClaim = (group: NamedGroup | undefined): NamedGroup | undefined =>
     group && { ...group, id: group.name };
+  const isLabelled = before !== undefined && before.label !== new URL(before.issuer).hostname;
   return {
     ...{ issuer, clientId, clientSecret, idsFrom, emailDomain, accountClaim },
     authorities: change.authorities ?? before?.authorities ?? '',
-    label: change.label ?? (issuer === before?.issuer ? before.label : new URL(issuer).hostname),
+    label: change.label ?? (isLabelled ? before.label : new URL(issuer).hostname),
     scopes: [...(change.scopes ?? before?.scopes ?? [])],
     uidClaim: change.uidClaim ?? before?.uidClaim ?? 'uidNumber',
     gidClaim: change.gidClaim ?? before?.gidClaim ?? 'gidNumber',

@@ -132,7 +132,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: reado
     addedAt: isoTime(added?.sec ?? 0),
     connectedFrom,
     suspended,
-    ...(rights.directory && { login: rights.directory.way, barred: rights.directory.barred ?? null }),
+    ...(rights.directory && { login: rights.directory.way || null, barred: rights.directory.barred ?? null }),
     credentials,
   };
 }

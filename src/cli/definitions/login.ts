@@ -1,9 +1,9 @@
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import { isLoopback } from '../../base/address.ts';
 import { HOUR } from '../../base/duration.ts';
-import { LOGIN_SESSION_SEC_MAX } from '../../base/limits.ts';
+import { KIB, LOGIN_SESSION_SEC_MAX } from '../../base/limits.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
-import { duration, integer, parseSize } from '../../text/values.ts';
+import { duration, integer, space } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 
@@ -15,6 +15,7 @@ Examples:
   ringfs login test alice`;
 
 const URLS_MAX = 4;
+const HOME_BYTES_MIN = 64 * KIB;
 /** Old distributions begin the uids of people here. */
 const UID_MIN_LEAST = 500;
 
@@ -63,6 +64,23 @@ function parseGids(text: string): readonly { readonly name: string; readonly gid
   });
 }
 
+/** Commander would keep only the last value of a flag. */
+const single =
+  <T>(parse: (text: string) => T, advice: string) =>
+  (text: string, before: unknown): T => {
+    if (before === undefined || typeof before === 'boolean') return parse(text);
+    throw new InvalidArgumentError(`The flag is given twice. ${advice}`);
+  };
+
+const parseGroup = single(parseText, 'Name one group, which may contain others.');
+
+/** Nobody sees the effect before a person logs in, so a warning would not be enough. */
+function parseHomeQuota(text: string): number {
+  const bytes = space('--home-quota')(text);
+  if (bytes >= HOME_BYTES_MIN) return bytes;
+  throw new InvalidArgumentError('Write at least 64K, such as 50G. For no quota, write --no-home-quota.');
+}
+
 const withTrial = sharedOptions((command) =>
   command.option('--password-file <file>', 'also try the password in this file; - asks for it', (text) =>
     text === '-' ? text : parseLocalPath(text),
@@ -85,13 +103,13 @@ const withPolicy = sharedOptions((command, checkEvery: string) =>
       parseLocalPath,
     )
     .option('--no-ca-file', 'trust the public authorities')
-    .option('--allow-group <group>', 'only its members may log in', parseText)
+    .option('--allow-group <group>', 'only its members may log in', parseGroup)
     .option('--no-allow-group', 'everybody may log in')
-    .option('--admin-group <group>', 'its members are administrators on the web page', parseText)
+    .option('--admin-group <group>', 'its members are administrators on the web page', parseGroup)
     .option('--no-admin-group', 'nobody is')
     .option('--homes', 'make /home/NAME at the first login')
     .option('--no-homes', 'make no homes')
-    .option('--home-quota <size>', 'the quota of each new home', parseSize)
+    .option('--home-quota <size>', 'the quota of each new home, such as 50G', parseHomeQuota)
     .option('--no-home-quota', 'new homes get no quota')
     .option('--min-uid <uid>', 'refuse lower uids (at first: 1000)', integer(UID_MIN_LEAST, 2 ** 32 - 2))
     .option(
@@ -104,6 +122,7 @@ const withPolicy = sharedOptions((command, checkEvery: string) =>
       `the pause between two checks of all people (at first: ${checkEvery})`,
       duration(1, HOUR),
     )
+    .option('--force', 'store the settings even if they bar people')
     .addOption(dryRun()),
 );
 
@@ -118,7 +137,11 @@ function addLdap(command: Command) {
     .option('--no-bind-dn', 'search without an account')
     .option('--bind-password-file <file>', 'its password (default: ask at the terminal)', parseLocalPath)
     .option('--base <dn>', 'the entry above all people and groups (at first: the server tells)', parseText)
-    .option('--filter <filter>', 'a further condition for people, such as (employeeType=staff)', parseText)
+    .option(
+      '--filter <filter>',
+      'a further condition for people, such as (employeeType=staff)',
+      single(parseText, 'Join conditions as in (&(a=1)(b=2)).'),
+    )
     .option('--no-filter', 'no further condition')
     .option(
       '--name-attribute <name>',
@@ -168,7 +191,11 @@ function addOidc(command: Command) {
     .option('--gid-claim <claim>', 'the claim with the gid (at first: gidNumber)', parseText)
     .option('--gids-claim <claim>', 'the claim with further gids (at first: gidNumbers)', parseText)
     .option('--groups-claim <claim>', 'the claim with the names of groups (at first: groups)', parseText)
-    .option('--gids <group=gid,...>', 'the gids of those names, or none', parseGids);
+    .option(
+      '--gids <group=gid,...>',
+      'the gids of those names, or none',
+      single(parseGids, 'Join the pairs with commas.'),
+    );
   oidc.action(lazily(work, 'runLoginOidc'));
   return oidc;
 }
@@ -193,9 +220,12 @@ export function addLogin(root: Command) {
     .addOption(dryRun())
     .action(lazily(upkeep, 'runLoginDisable'));
   const rebind = add('rebind')
-    .description('give names to the next login with their uid, after entries of the directory were made anew')
+    .description('bind people anew, after their accounts in the directory were made anew or have moved')
     .argument('[name...]', 'names of people')
     .option('--all', 'all people from a directory')
+    .addOption(
+      new Option('--way <kind>', 'only the accounts of this way of login').choices(['ldap', 'oidc'] as const),
+    )
     .addOption(dryRun());
   rebind.action(lazily(upkeep, 'runLoginRebind'));
   return { ldap, oidc, test, rebind };

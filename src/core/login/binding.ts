@@ -8,7 +8,9 @@ export type Way = 'ldap' | 'oidc';
 export const WAYS: readonly Way[] = ['ldap', 'oidc'];
 export const WAY_NAMES: Readonly<Record<Way, string>> = { ldap: 'LDAP', oidc: 'OpenID Connect' };
 
-export const UNBOUND = 'the name waits for a new login of its owner';
+/** Undefined for a person who has never logged in, even if the check follows her entry in LDAP. */
+export const wayOf = (client: Pick<ClientRights, 'directory'> | undefined): Way | undefined =>
+  WAYS.find((way) => way === client?.directory?.way);
 
 const IDS = ['ldapId', 'oidcId'] as const;
 
@@ -28,6 +30,12 @@ export function bindingRefusal(client: ClientRights, person: DirectoryPerson): s
     : undefined;
 }
 
+/** Why `person` cannot log in as `client`. Only LDAP can open an account that it has closed. */
+export function admissionRefusal(client: ClientRights, person: DirectoryPerson): string | undefined {
+  const closed = person.ldapId === '' ? client.directory?.closed : undefined;
+  return bindingRefusal(client, person) ?? (closed && `LDAP has closed the account: ${closed}`);
+}
+
 /**
  * The name of the client that `person` is or becomes. `bindingRefusal` still judges a client that
  * exists. A name alone never leads to a client, because people can reuse or choose names.
@@ -35,9 +43,9 @@ export function bindingRefusal(client: ClientRights, person: DirectoryPerson): s
 export function clientNameFor(clients: readonly ClientRights[], person: DirectoryPerson): string {
   const hasUid = ({ squash }: ClientRights): boolean => squash?.uid === person.uid;
   const own =
-    clients.find((each) => hasIdOf(each, person)) ??
-    clients.find((each) => hasUid(each) && each.directory !== undefined) ??
-    clients.find((each) => hasUid(each) && each.name === person.name);
+    clients.find((each) => wayOf(each) !== undefined && hasIdOf(each, person)) ??
+    clients.find((each) => wayOf(each) !== undefined && hasUid(each)) ??
+    clients.find((each) => hasUid(each) && (each.name === person.name || hasIdOf(each, person)));
   if (own !== undefined) return own.name;
   const taken = clients
     .filter(({ name }) => name.startsWith(person.name))
@@ -45,23 +53,20 @@ export function clientNameFor(clients: readonly ClientRights[], person: Director
   return freeLabel(taken, person.name);
 }
 
+/** After a login by LDAP, the claims of a provider no longer give her groups. */
+export const withKeptGroups = (client: ClientRights | undefined, person: DirectoryPerson): DirectoryPerson =>
+  client?.directory?.hasLdapGroups === true && person.ldapId === ''
+    ? { ...person, gid: client.squash!.gid, groups: client.groups!.all }
+    : person;
+
 /** The directory replaces the user database as the source of her groups. */
-export const withPerson = (client: ClientRights, { uid, gid, groups }: DirectoryPerson): ClientRights => ({
+export const withPerson = (
+  client: ClientRights,
+  { uid, gid, groups }: Pick<DirectoryPerson, 'uid' | 'gid' | 'groups'>,
+): ClientRights => ({
   ...client,
   squash: { uid, gid },
   groups: { all: groups },
   account: undefined,
   groupsSource: undefined,
 });
-
-/** Whether `confirm` would change nothing. */
-export function isUpToDate(client: ClientRights, person: DirectoryPerson, nowSec: number): boolean {
-  const { directory, squash, groups } = client;
-  return (
-    directory?.barred === undefined &&
-    directory?.isAdministrator === person.isAdministrator &&
-    directory.sessions.every(({ expiresSec }) => nowSec < expiresSec) &&
-    squash?.gid === person.gid &&
-    String(groups?.all) === String(person.groups)
-  );
-}

@@ -41,6 +41,25 @@ export function entryOfClaims(claims: Claims, settings: OidcSettings): Entry {
   };
 }
 
+/** For a trial: her groups, and each name of the settings that misses one only by its path. */
+export function groupNotes(claims: Claims, { groupsClaim, policy, gids }: OidcSettings): string[] {
+  const values = listOf(claims, groupsClaim).map(String);
+  const named = [
+    ['--allow-group', policy?.allowed?.name],
+    ['--admin-group', policy?.administrators?.name],
+    ...gids.map(({ name }) => ['--gids', name]),
+  ];
+  const misses = named.flatMap(([flag, name]) => {
+    if (name === undefined || values.includes(name)) return [];
+    const near = values.find((value) => value.endsWith(`/${name}`) || name === `/${value}`);
+    return near === undefined ? [] : `${name} in ${flag} matches none of these groups; write ${near}`;
+  });
+  return [
+    `the claim ${groupsClaim} has ${values.length === 0 ? 'no groups' : `the groups ${values.join(', ')}`}`,
+    ...misses,
+  ];
+}
+
 /**
  * The name of her account in LDAP or in the user database. It decides whose files she gets, so it
  * never comes from a claim that people may choose, unless the administrator vouches for that claim.

@@ -32,6 +32,11 @@ const NAME_LENGTH_MAX = 56;
 export const isSystemUid = (uid: number, uidMin: number): boolean =>
   uid === 0 || uid < uidMin || (uid >= HIGH_SYSTEM_UIDS[0] && uid <= HIGH_SYSTEM_UIDS[1]);
 
+export function uidRefusal(uid: number, uidMin: number): string | undefined {
+  if (isSystemUid(uid, 0)) return `the uid ${uid} of the account is one of the system`;
+  return uid < uidMin ? `the uid ${uid} of the account is below --min-uid ${uidMin}` : undefined;
+}
+
 /** Undefined unless `value` is a uid or gid, as a number or in decimal digits. */
 export function idOf(value: unknown): number | undefined {
   const isDecimal = (typeof value === 'string' || typeof value === 'number') && /^\d{1,10}$/.test(`${value}`);
@@ -55,11 +60,13 @@ function verdictOf(entry: Entry, { allowed, administrators, uidMin }: LoginPolic
   if (entry.closed !== undefined) return { refusal: entry.closed };
   const isAdministrator = administrators !== undefined && memberships.includes(administrators.id);
   if (allowed !== undefined && !isAdministrator && !memberships.includes(allowed.id)) {
-    return { refusal: `the account is not in the group ${allowed.name}` };
+    const near = memberships.includes(`/${allowed.id}`) ? `, but in /${allowed.id}` : '';
+    return { refusal: `the account is not in the group ${allowed.name}${near}` };
   }
   if (uid === undefined) return { refusal: 'the account has no uid' };
   if (gid === undefined) return { refusal: 'the account has no gid' };
-  if (isSystemUid(uid, uidMin)) return { refusal: `the uid ${uid} of the account is one of the system` };
+  const refusal = uidRefusal(uid, uidMin);
+  if (refusal !== undefined) return { refusal };
   if (gid === 0) return { refusal: 'the gid of the account is that of root' };
   const further = [...new Set(entry.gids)].filter((each) => each !== 0 && each !== gid).sort((a, b) => a - b);
   // A group can also take a right away, so none may be left out.

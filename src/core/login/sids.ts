@@ -50,3 +50,14 @@ function murmurHash3(text: string): number {
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;
 }
+
+/** The inverse of `textOfSid`. */
+export function bytesOfSid(sid: string): Uint8Array {
+  const [revision = 0, authority = 0, ...parts] = sid.split('-').slice(1).map(Number);
+  const view = new DataView(new ArrayBuffer(8 + 4 * parts.length));
+  view.setBigUint64(0, BigInt(authority));
+  view.setUint8(0, revision);
+  view.setUint8(1, parts.length);
+  for (const [at, part] of parts.entries()) view.setUint32(8 + 4 * at, part, true);
+  return new Uint8Array(view.buffer);
+}

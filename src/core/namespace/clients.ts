@@ -11,6 +11,7 @@ import type {
   SetClient,
 } from '../../gen/ringfs/v1/namespace.ts';
 import { belowPermissions, type Grant } from '../access/grant.ts';
+import { wayOf } from '../login/binding.ts';
 import { clientNamed, clientsAmong, countClients, storeClient } from './client-shelves.ts';
 import {
   CREDENTIALS_MAX,
@@ -91,7 +92,7 @@ export function changeCredentials(
   if (client === undefined || !holds(client, change.value)) return done(index, 0, true);
   const ended = endingWith(client, change.value).map(({ keyId }) => keyId);
   const left = credentialsOf(client).filter(({ keyId }) => !ended.includes(keyId));
-  const isLast = left.length === 0 && client.directory === undefined;
+  const isLast = left.length === 0 && wayOf(client) === undefined;
   if (isLast && change.$case === 'leave') return removeClient(rows, index, { name });
   return setClient(rows, index, { client: withCredentials(client, left) });
 }

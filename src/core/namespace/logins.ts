@@ -1,6 +1,7 @@
 import type { Admission, ChangeLogin, DirectoryBinding } from '../../gen/ringfs/v1/login.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
-import { bindingRefusal, UNBOUND, withPerson } from '../login/binding.ts';
+import { admissionRefusal, bindingRefusal, withKeptGroups, withPerson } from '../login/binding.ts';
+import { withBinding, withConfirmation, withFinding, withoutIds } from '../login/standing.ts';
 import { clientNamed } from './client-shelves.ts';
 import { setClient } from './clients.ts';
 import { refreshTokenKey } from './keys.ts';
@@ -19,29 +20,36 @@ export function changeLogin(rows: Rows, index: number, command: ChangeLogin): Ap
   if (change === undefined) return refused(index, 'EINVAL', 'incomplete');
   const client = clientNamed(rows, name);
   if (change.$case === 'admit') return admit(rows, index, command, client, change.value);
-  if (client?.directory === undefined) return refused(index, 'ENOENT', `${name} is not from a directory`);
+  if (change.$case === 'finding' && client !== undefined) {
+    const isCurrent =
+      revision === (client.directory?.revision ?? 0) && change.value.uid === client.squash?.uid;
+    const next = withFinding(client, change.value, nowSec);
+    if (!isCurrent || next.directory === undefined) return done(index, 0);
+    return stored(rows, index, withBinding(next, { revision: revision || index }, nowSec));
+  }
+  if (client?.directory === undefined || change.$case === 'finding') {
+    return refused(index, 'ENOENT', `${name} is not from a directory`);
+  }
   const before = client.directory;
-  const sessions = before.sessions.filter(({ expiresSec }) => nowSec < expiresSec);
   const store = (changed: Partial<DirectoryBinding>, rights = client): ApplyOutcome =>
-    stored(rows, index, { ...rights, directory: { ...before, sessions, ...changed } });
+    stored(rows, index, withBinding(rights, changed, nowSec));
   if (change.$case === 'endSession') {
-    return store({ sessions: sessions.filter(({ id }) => id !== change.value) });
+    return store({ sessions: before.sessions.filter(({ id }) => id !== change.value) });
   }
   if (change.$case === 'home') return store({}, { ...client, home: client.home ?? change.value });
   if (change.$case === 'unbind') {
-    rows.del(refreshTokenKey(name));
-    return store({ ldapId: '', oidcId: '', revision: index, barred: UNBOUND, sessions: [] });
+    if (change.value.oidc) rows.del(refreshTokenKey(name));
+    return stored(rows, index, withoutIds(client, change.value, index, nowSec));
   }
   // The person has logged in since the sender asked the directory, so its answer is old.
   if (revision !== before.revision) return done(index, 0);
   switch (change.$case) {
     case 'bar':
-      return store({ barred: change.value, sessions: [] });
+      return store({ refusal: change.value });
     case 'confirm': {
-      const { isAdministrator } = change.value;
       const refusal = bindingRefusal(client, change.value);
       if (refusal !== undefined) return refused(index, 'EACCES', refusal);
-      return store({ barred: undefined, isAdministrator }, withPerson(client, change.value));
+      return stored(rows, index, withConfirmation(client, change.value, nowSec));
     }
     case 'refreshToken':
       storeRefreshToken(rows, name, change.value);
@@ -57,7 +65,7 @@ function admit(
   { person, sessionId: id, sessionSec, pageKeyId, refreshToken }: Admission,
 ): ApplyOutcome {
   if (person === undefined) return refused(index, 'EINVAL', 'incomplete');
-  const refusal = known && bindingRefusal(known, person);
+  const refusal = known && admissionRefusal(known, person);
   if (refusal !== undefined) return refused(index, 'EACCES', refusal);
   if (known?.suspended === true) return refused(index, 'EACCES', `${name} is suspended since a recovery`);
   const added = { sec: nowSec, nsec: 0 };
@@ -76,11 +84,13 @@ function admit(
     ldapId: person.ldapId || (before?.ldapId ?? ''),
     oidcId: person.oidcId || (before?.oidcId ?? ''),
     revision: index,
+    barredSec: 0,
+    hasLdapGroups: person.oidcId === '' || before?.hasLdapGroups === true,
     isAdministrator: person.isAdministrator,
     pageKeyId: before?.pageKeyId || pageKeyId,
     sessions: [...others, { id, expiresSec: nowSec + sessionSec }].slice(-SESSIONS_MAX),
   };
-  const outcome = stored(rows, index, { ...withPerson(client, person), directory });
+  const outcome = stored(rows, index, { ...withPerson(client, withKeptGroups(client, person)), directory });
   if (outcome.value === 1) storeRefreshToken(rows, name, refreshToken);
   return outcome;
 }

@@ -127,7 +127,7 @@ export class ClusterPeople implements PeopleChores {
         isThisLogin: login?.name === name && login.keyId === each.keyId,
       }));
       const refusal = login?.name === name ? selfServiceRefusal(rights) : undefined;
-      const way = rights.directory?.way ?? null;
+      const way = rights.directory?.way || null;
       return {
         name,
         credentials,
@@ -177,7 +177,7 @@ export const clientJson = (rights: ClientRights): object => ({
   owner: rights.squash ?? null,
   ...(rights.rootSquash === true && { rootSquash: true }),
   suspended: rights.suspended === true,
-  ...(rights.directory && { login: rights.directory.way, barred: rights.directory.barred ?? null }),
+  ...(rights.directory && { login: rights.directory.way || null, barred: rights.directory.barred ?? null }),
   labels: credentialsOf(rights).map(({ label }) => label),
 });
 

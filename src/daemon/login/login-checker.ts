@@ -2,12 +2,14 @@ import { LOGIN } from '../../admin/login/login-setting.ts';
 import { SettingStore } from '../../admin/settings/setting-store.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { WAY_NAMES, WAYS, type Way } from '../../core/login/binding.ts';
+import { lockoutsOf } from '../../core/login/lockouts.ts';
 import type { LoginOutages, LoginSettings, LoginState } from '../../gen/ringfs/v1/login.ts';
 import { DirectoryError } from '../../io/login/directory-error.ts';
 import { Chore } from '../../ports/chore.ts';
 import type { Replica } from '../../server/meta/replica/replica.ts';
 import { rowsOfReplica } from '../settings/replica-settings.ts';
 import { checkPeople, type RoundComponents } from './check-round.ts';
+import { Renewals } from './renewals.ts';
 
 /** How soon a new leader, or new settings, begin a round. */
 const LOOK_MS = 2_000;
@@ -26,9 +28,11 @@ export class LoginChecker {
   /** One for each way, so that a provider that hangs does not delay LDAP. */
   readonly #chores: readonly Chore[];
   readonly #plans = new Map<Way, Plan>();
+  readonly #renewals: Renewals;
 
   constructor(components: RoundComponents) {
     this.#c = components;
+    this.#renewals = new Renewals(components.timers);
     this.#chores = WAYS.map((way) => {
       const failure = `the people who log in by ${WAY_NAMES[way]} were not checked`;
       return new Chore(components, { intervalMs: LOOK_MS, failure, run: () => this.#run(way) });
@@ -39,11 +43,12 @@ export class LoginChecker {
     for (const chore of this.#chores) chore.start();
   }
 
-  /** The ways whose directory has failed in the last round. */
+  /** The ways whose directory has failed in the last round, or has barred many people. */
   async outages(replica: Replica): Promise<LoginOutages | undefined> {
     const { state, isLocked } = await this.#storeOf(replica).read();
     const ways = isLocked ? ['settings'] : state.outages.map(({ way }) => way);
-    return ways.length === 0 ? undefined : { ways };
+    const lockouts = lockoutsOf(await this.#c.clients(), this.#c.timers.wallTime().sec);
+    return ways.length + lockouts.length === 0 ? undefined : { ways, lockouts };
   }
 
   #storeOf(replica: Replica): SettingStore<LoginSettings, LoginState> {
@@ -60,7 +65,8 @@ export class LoginChecker {
     if (isLocked || (plan !== undefined && equalBytes(plan.sealed, row.sealed) && startMs < plan.dueMs)) {
       return;
     }
-    const problem = await checkPeople(this.#c, replica, way, settings).catch((error: unknown) => {
+    const leader = { replica, renewals: this.#renewals };
+    const problem = await checkPeople(this.#c, leader, way, settings).catch((error: unknown) => {
       if (error instanceof DirectoryError) return error.message;
       throw error;
     });

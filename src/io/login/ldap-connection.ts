@@ -45,6 +45,8 @@ export interface Search {
   readonly attributes: readonly string[];
   /** The search ends after this many entries. Without it, a limit of the server is an error. */
   readonly countMax?: number;
+  /** A missing `base` is no error. */
+  readonly mayLack?: boolean;
 }
 
 /** One connection with TLS and a checked certificate. All calls throw DirectoryError. */
@@ -113,7 +115,7 @@ export class LdapConnection {
     }
   }
 
-  async search({ base, where, attributes, countMax }: Search): Promise<LdapEntry[]> {
+  async search({ base, where, attributes, countMax, mayLack }: Search): Promise<LdapEntry[]> {
     try {
       const { searchEntries } = await this.#client.search(base, {
         ...(where === undefined ? { scope: 'base' } : { scope: 'sub', filter: this.#filterOf(where) }),
@@ -125,6 +127,7 @@ export class LdapConnection {
       return searchEntries.map((entry) => new LdapEntry(entry));
     } catch (error) {
       if (this.#codeOf(error) !== NO_SUCH_OBJECT) throw this.#failure(error);
+      if (mayLack === true) return [];
       throw new DirectoryError(`${this.#url} shows no entry ${base}`);
     }
   }

@@ -4,6 +4,8 @@ import type {
   TokenEndpointResponse,
   TokenEndpointResponseHelpers,
 } from 'openid-client';
+import { offAbort, onAbort } from '../../base/abort.ts';
+import { raceAbort } from '../../base/async.ts';
 import { MIB } from '../../base/limits.ts';
 import type { Claims } from '../../core/login/claims.ts';
 import type { OidcSettings } from '../../gen/ringfs/v1/login.ts';
@@ -14,6 +16,8 @@ type Tokens = TokenEndpointResponse & TokenEndpointResponseHelpers;
 
 /** Enough for a thousand long names of groups. */
 const ANSWER_BYTES_MAX = MIB;
+/** The answer to a refresh may carry the only valid token, so it gets much more time. */
+const REFRESH_SEC_MAX = 240;
 const USUAL_SCOPES = ['profile', 'email', 'groups', 'offline_access'];
 
 /** What a browser must bring back from the provider. */
@@ -40,11 +44,19 @@ export class OidcProvider {
   readonly #oidc: Library['oidc'];
   readonly #settings: OidcSettings;
   readonly #config: Configuration;
+  /** Ends all requests. */
+  readonly #close: () => void;
 
-  private constructor(oidc: Library['oidc'], settings: OidcSettings, config: Configuration) {
+  private constructor(
+    oidc: Library['oidc'],
+    settings: OidcSettings,
+    config: Configuration,
+    close: () => void,
+  ) {
     this.#oidc = oidc;
     this.#settings = settings;
     this.#config = config;
+    this.#close = close;
   }
 
   static async discover(settings: OidcSettings): Promise<OidcProvider> {
@@ -71,8 +83,14 @@ export class OidcProvider {
           ...(issuer.startsWith('http:') ? [oidc.allowInsecureRequests] : []),
         ],
       });
-      return new OidcProvider(oidc, settings, config);
+      return new OidcProvider(oidc, settings, config, () => dispatcher.destroy(() => undefined));
     } catch (error) {
+      const own = (error as { cause?: { body?: { issuer?: unknown } } }).cause?.body?.issuer;
+      if (typeof own === 'string' && own !== issuer) {
+        throw new DirectoryError(
+          `${issuer}: the provider calls its issuer ${own.slice(0, 256)}, so write exactly that`,
+        );
+      }
       throw failure(issuer, error);
     }
   }
@@ -119,13 +137,19 @@ export class OidcProvider {
     }
   }
 
-  /** Undefined if the provider has ended the token, or its account. */
-  async refresh(refreshToken: string): Promise<Granted | undefined> {
+  /** Undefined if the provider has ended the token, or its account. It may take minutes. */
+  async refresh(refreshToken: string, signal: AbortSignal): Promise<Granted | undefined> {
+    // This also holds for the public keys, which the library fetches before it returns the answer.
+    this.#config.timeout = REFRESH_SEC_MAX;
+    const close = (): void => this.#close();
+    onAbort(signal, close);
     try {
       return this.#granted(await this.#oidc.refreshTokenGrant(this.#config, refreshToken));
     } catch (error) {
       if (this.#isEnded(error)) return undefined;
       throw failure(this.#settings.issuer, error);
+    } finally {
+      offAbort(signal, close);
     }
   }
 
@@ -150,16 +174,17 @@ export class OidcProvider {
       if (this.#config.serverMetadata().userinfo_endpoint === undefined) return { ...own };
       // Without an ID token, the caller compares the subject with the one that it has stored.
       const subject = own?.sub ?? this.#oidc.skipSubjectCheck;
-      const more = await this.#oidc
-        .fetchUserInfo(this.#config, tokens.access_token, subject)
-        .catch((error: unknown) => {
+      const asked = this.#oidc.fetchUserInfo(this.#config, tokens.access_token, subject);
+      const more = await raceAbort(asked, AbortSignal.timeout(DIRECTORY_SILENCE_MS)).catch(
+        (error: unknown) => {
           const { status, cause } = error as { status?: number; cause?: { status?: number } };
           // Some providers look at the account only here.
           if ([401, 403].includes(status ?? cause?.status ?? 0)) {
             throw new ProviderRefusal('the provider hides the account');
           }
           throw failure(this.#settings.issuer, error);
-        });
+        },
+      );
       return { ...own, ...more };
     };
     return { refreshToken: tokens.refresh_token, claims };

@@ -37,6 +37,9 @@ export class OpenId {
   /** Changes the next ID token that answers a code. */
   spoil: ((claims: Record<string, unknown>) => { readonly isForeign: boolean }) | undefined;
 
+  /** Runs before the answer to a refresh is sent, when the old token is already used up. */
+  beforeRenewal: ((sub: string, response: ServerResponse) => Promise<void> | void) | undefined;
+
   static async start(gateways: readonly string[]): Promise<OpenId> {
     const provider = new OpenId();
     await provider.#start(gateways);
@@ -84,6 +87,9 @@ export class OpenId {
     provider.on('refresh_token.saved', ({ jti }) => this.refreshTokens.push(jti));
     provider.use(async (context, next) => {
       await next();
+      if (context['oidc']?.params?.['refresh_token'] !== undefined && context.status === 200) {
+        await this.beforeRenewal?.(context['oidc'].account.accountId, context.res);
+      }
       const answer = context.body as { id_token?: string } | undefined;
       if (this.spoil === undefined || context['oidc']?.params?.['code'] === undefined || !answer?.id_token) {
         return;
@@ -100,6 +106,8 @@ export class OpenId {
     this.#provider = provider;
     const callback = provider.callback();
     this.#server.on('request', (request, response) => {
+      // Below this path, the provider names an issuer that differs from its address.
+      request.url = request.url!.replace(/^\/alias/, '');
       const serve = (): void =>
         void (request.url?.startsWith('/interaction/')
           ? this.#interact(request, response)

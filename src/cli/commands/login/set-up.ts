@@ -4,11 +4,20 @@ import { listRights } from '../../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../../admin/discovery/find-servers.ts';
 import { completeLdap } from '../../../admin/login/complete-ldap.ts';
 import { withLdap } from '../../../admin/login/ldap-directory.ts';
+import { barredByLdap } from '../../../admin/login/ldap-findings.ts';
 import { authoritiesIn, nextLdap, nextOidc } from '../../../admin/login/next-settings.ts';
 import { judgeClaims } from '../../../admin/login/oidc-people.ts';
 import { needLevel } from '../../../admin/need-level.ts';
 import { processWrap } from '../../../admin/settings/process-wrap.ts';
-import { bindingRefusal, clientNameFor, type Way } from '../../../core/login/binding.ts';
+import {
+  admissionRefusal,
+  clientNameFor,
+  type Way,
+  wayOf,
+  withKeptGroups,
+} from '../../../core/login/binding.ts';
+import { groupNotes } from '../../../core/login/claims.ts';
+import { type Barred, barredByOidc, dependsOnClaims } from '../../../core/login/lockouts.ts';
 import type { Verdict } from '../../../core/login/policy.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import type { DirectoryPerson, LdapSettings, LoginSettings } from '../../../gen/ringfs/v1/login.ts';
@@ -18,12 +27,12 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { SECRET_BYTES } from '../../../io/tls/cluster-key.ts';
 import { PROVIDER_PATH } from '../../../protocols/http/directory-login.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
-import { report } from '../../../text/output.ts';
+import { numbered, report } from '../../../text/output.ts';
 import { readPassword } from '../../../text/password-file.ts';
 import { askSecret } from '../../../text/secret-prompt.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import type { LoginLdapFlags, LoginOidcFlags, LoginTestFlags } from '../../definitions/login.ts';
-import { ldapLines, oidcLines, settingsJson } from './shown.ts';
+import { barredLines, ldapLines, oidcLines, settingsJson } from './shown.ts';
 import { storeOf } from './store.ts';
 
 const clock = new SystemTimers();
@@ -78,9 +87,15 @@ async function admitted(flags: ClusterFlags, who: string, verdict: Verdict): Pro
   const clients = await listRights(clientOf(flags));
   const name = clientNameFor(clients, verdict.person);
   const known = clients.find((each) => each.name === name);
-  const refusal = known && bindingRefusal(known, verdict.person);
+  const refusal = known && admissionRefusal(known, verdict.person);
   if (refusal !== undefined) throw refused(refusal);
-  return { ...verdict.person, name };
+  const own = verdict.person.name;
+  if (name !== own) {
+    const why =
+      known === undefined ? `another client has the name ${own}` : 'the account belongs to that client';
+    warn(`${own} has the name ${name} in this cluster, because ${why}`);
+  }
+  return { ...withKeptGroups(known, verdict.person), name };
 }
 
 function personLines(person: DirectoryPerson | undefined): string[] {
@@ -128,7 +143,21 @@ async function tryProvider(
   if (granted.refreshToken === undefined) throw noRefresh;
   const claims = await granted.claims();
   warn(`the provider sends the claims ${printable(Object.keys(claims).sort().join(', '))}`);
+  for (const note of groupNotes(claims, settings.oidc!)) warn(printable(note));
   return await admitted(flags, 'this person', (await judgeClaims(settings, [claims], clock))[0]!);
+}
+
+/** Throws CliError. */
+function checkBarred(flags: LoginLdapFlags | LoginOidcFlags, barred: readonly Barred[]): void {
+  if (barred.length === 0) return;
+  const count = numbered(barred.length, 'person', 'people');
+  warn(
+    [
+      `these settings bar ${count}, whose sessions, tokens, keys and links then stop:`,
+      ...barredLines(barred).map(printable),
+    ].join('\n'),
+  );
+  if (flags.force !== true) throw new CliError('nothing is stored', 'if that is what you want, add --force');
 }
 
 /** Stores one way of `wanted`, unless another command has changed it during the test. */
@@ -137,7 +166,9 @@ async function store(
   way: Way,
   [before, wanted]: readonly [LoginSettings | undefined, LoginSettings],
   person: DirectoryPerson | undefined,
+  barred: readonly Barred[],
 ): Promise<void> {
+  checkBarred(flags, barred);
   if (flags.dryRun !== true) {
     await storeOf(flags).change(async ({ settings, state }) => {
       if (!isDeepStrictEqual(settings?.[way], before?.[way])) {
@@ -147,7 +178,7 @@ async function store(
       return { settings: { ...(settings ?? wanted), [way]: wanted[way] }, state: { outages } };
     });
   }
-  report(flags, { ...settingsJson(wanted), person: person ?? null }, [
+  report(flags, { ...settingsJson(wanted), person: person ?? null, barred }, [
     ...(way === 'ldap' ? ldapLines(wanted.ldap!) : oidcLines(wanted.oidc!)),
     ...personLines(person),
     `the test has passed, and ${flags.dryRun === true ? 'nothing is stored' : 'every gateway with a login now offers this'}`,
@@ -172,7 +203,10 @@ export async function runLoginLdap(
   });
   await testing('nothing is stored', async () => {
     const ldap = await completeLdap(wanted, before?.ldap === undefined && flags.ids === undefined, clock);
-    await store(flags, 'ldap', [before, { ...orNew(before), ldap }], await tryName(flags, ldap, flags.test));
+    const person = await tryName(flags, ldap, flags.test);
+    const next = { ...orNew(before), ldap };
+    const barred = await barredByLdap(await listRights(clientOf(flags)), before, next, clock);
+    await store(flags, 'ldap', [before, next], person, barred);
   });
 }
 
@@ -192,10 +226,18 @@ export async function runLoginOidc(issuer: string | undefined, flags: LoginOidcF
     throw new CliError('--ids ldap needs the settings of LDAP', 'first run: ringfs login ldap');
   }
   const wanted = { ...orNew(before), oidc };
-  await testing(
-    'nothing is stored',
-    async () => await store(flags, 'oidc', [before, wanted], await tryProvider(flags, wanted)),
-  );
+  const person = await testing('nothing is stored', () => tryProvider(flags, wanted));
+  const clients = await listRights(clientOf(flags));
+  const hasPeople = clients.some((each) => wayOf(each) === 'oidc');
+  if (hasPeople && before?.oidc !== undefined && dependsOnClaims(before.oidc, oidc)) {
+    warn('only the provider knows whom this change bars; after the next check, see: ringfs login show');
+  }
+  if (flags.browser === undefined && (flags.allowGroup || flags.adminGroup || flags.gids?.length)) {
+    warn(
+      'a group must be named as the provider sends it, such as /files; to see the names, add --browser ADDRESS',
+    );
+  }
+  await store(flags, 'oidc', [before, wanted], person, barredByOidc(clients, before?.oidc, oidc));
 }
 
 export async function runLoginTest(name: string | undefined, flags: LoginTestFlags): Promise<void> {

@@ -1,9 +1,18 @@
+import type { Barred } from '../../../core/login/lockouts.ts';
 import type { LdapSettings, LoginPolicy, LoginSettings, OidcSettings } from '../../../gen/ringfs/v1/login.ts';
 import { PROVIDER_PATH } from '../../../protocols/http/directory-login.ts';
-import { formatBytes } from '../../../text/output.ts';
+import { formatBytes, withRest } from '../../../text/output.ts';
 import { formatDuration } from '../../../text/values.ts';
 
 /** The settings of the login for people and for JSON, without their secrets. */
+
+const BARRED_SHOWN_MAX = 10;
+
+export const barredLines = (barred: readonly Barred[]): string[] =>
+  withRest(
+    barred.slice(0, BARRED_SHOWN_MAX).map(({ name, reason }) => `  ${name}: ${reason}`),
+    barred.length,
+  );
 
 export function settingsJson(settings: LoginSettings | undefined): object {
   const { bindPassword: _password, authorities: ofLdap, ...ldap } = settings?.ldap ?? {};

@@ -31,10 +31,23 @@ export interface LoginOutage {
   sinceMs: number;
 }
 
-/** For the status, which clients read too. So it has no address and no reason. */
+/** For the status, which clients read too. So it has no address and no name. */
 export interface LoginOutages {
   /** ldap | oidc | settings: the key of the leader does not open them */
   ways: string[];
+  lockouts: Lockout[];
+}
+
+/** A large share of the people of one way was barred lately. */
+export interface Lockout {
+  /** ldap | oidc */
+  way: string;
+  barred: number;
+  /** the barred ones too */
+  people: number;
+  /** the most common one */
+  reason: string;
+  advice: string;
 }
 
 export interface LoginPolicy {
@@ -105,21 +118,59 @@ export interface GroupNumber {
 
 /** The part of a client that makes it a person from a directory. */
 export interface DirectoryBinding {
-  /** of her last login, which says who is asked about her: ldap | oidc */
+  /** of her last login: ldap | oidc; empty: an administrator has added her, and she has had none */
   way: string;
   /** in hexadecimal; may be empty */
   ldapId: string;
   /** the SHA-256 of issuer, NUL and subject, in hexadecimal; may be empty */
   oidcId: string;
-  /** the log index of her last login, or of `unbind` */
+  /** the log index of her last login, of `unbind`, or of the first `finding` */
   revision: number;
-  /** why none of her keys, tokens and links works at present */
+  /** why none of her keys, tokens and links works at present: `closed`, or else `refusal` */
   barred?: string | undefined;
   isAdministrator: boolean;
   /** the `key_id` of the links that she makes in a session */
   pageKeyId: string;
   /** the oldest first */
   sessions: LoginSession[];
+  /** why her entry in LDAP shuts her out, whichever way she logs in */
+  closed?:
+    | string
+    | undefined;
+  /** why the way of her last login refuses her */
+  refusal?:
+    | string
+    | undefined;
+  /** Unix time at which `barred` got its value */
+  barredSec: number;
+  /** she has logged in by LDAP, so a provider does not set her groups */
+  hasLdapGroups: boolean;
+}
+
+/** What a check has found in LDAP for one client. */
+export interface LdapFinding {
+  /** empty: she is bound to no entry, or LDAP is off */
+  ldapId: string;
+  /** of the client that the sender has seen */
+  uid: number;
+  closed?:
+    | string
+    | undefined;
+  /** counts only if her last login was by LDAP, as does `is_administrator` */
+  refusal?:
+    | string
+    | undefined;
+  /** her gid is the first; empty: they stay */
+  groups: number[];
+  isAdministrator: boolean;
+}
+
+/** Forgets ids of a person. */
+export interface Unbinding {
+  ldap: boolean;
+  oidc: boolean;
+  /** with `ldap`: also forgets `closed`, if her last login was not by LDAP */
+  reopens: boolean;
 }
 
 export interface LoginSession {
@@ -159,21 +210,30 @@ export interface ChangeLogin {
   name: string;
   /** Unix time; sessions that have expired by then are dropped */
   nowSec: number;
-  /** Of the binding that the sender has seen, or 0. `confirm`, `bar` and `refresh_token` do nothing with another. */
+  /** Of the binding that the sender has seen, or 0. `confirm`, `bar`, `finding` and `refresh_token` do nothing with another. */
   revision: number;
-  change: { $case: "admit"; value: Admission } | //
-  /** sets her groups, and lifts `barred` */
-  { $case: "confirm"; value: DirectoryPerson } | //
-  /** the reason */
-  { $case: "bar"; value: string } | //
-  /** encrypted; empty: she has none */
-  { $case: "refreshToken"; value: Uint8Array } | //
-  /** its id */
-  { $case: "endSession"; value: string } | //
-  /** forgets her ids */
-  { $case: "unbind"; value: boolean } | //
-  /** its path, which counts only if she has none */
-  { $case: "home"; value: string } | undefined;
+  change:
+    | { $case: "admit"; value: Admission }
+    | //
+    /** sets her groups, and lifts `refusal` */
+    { $case: "confirm"; value: DirectoryPerson }
+    | //
+    /** sets `refusal` */
+    { $case: "bar"; value: string }
+    | //
+    /** encrypted; empty: she has none */
+    { $case: "refreshToken"; value: Uint8Array }
+    | //
+    /** its id */
+    { $case: "endSession"; value: string }
+    | { $case: "unbind"; value: Unbinding }
+    | //
+    /** its path, which counts only if she has none */
+    { $case: "home"; value: string }
+    | //
+    /** also for a person without a binding */
+    { $case: "finding"; value: LdapFinding }
+    | undefined;
 }
 
 /** A row of its own, because a provider may replace the token at each check. */
@@ -364,13 +424,16 @@ export const LoginOutage: MessageFns<LoginOutage> = {
 };
 
 function createBaseLoginOutages(): LoginOutages {
-  return { ways: [] };
+  return { ways: [], lockouts: [] };
 }
 
 export const LoginOutages: MessageFns<LoginOutages> = {
   encode(message: LoginOutages, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.ways) {
       writer.uint32(10).string(v!);
+    }
+    for (const v of message.lockouts) {
+      Lockout.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -394,6 +457,104 @@ export const LoginOutages: MessageFns<LoginOutages> = {
             }
 
             message.ways.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.lockouts.push(Lockout.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLockout(): Lockout {
+  return { way: "", barred: 0, people: 0, reason: "", advice: "" };
+}
+
+export const Lockout: MessageFns<Lockout> = {
+  encode(message: Lockout, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.way !== "") {
+      writer.uint32(10).string(message.way);
+    }
+    if (message.barred !== 0) {
+      writer.uint32(16).uint32(message.barred);
+    }
+    if (message.people !== 0) {
+      writer.uint32(24).uint32(message.people);
+    }
+    if (message.reason !== "") {
+      writer.uint32(34).string(message.reason);
+    }
+    if (message.advice !== "") {
+      writer.uint32(42).string(message.advice);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Lockout {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLockout();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.way = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.barred = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.people = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.advice = reader.string();
             continue;
           }
         }
@@ -1037,6 +1198,10 @@ function createBaseDirectoryBinding(): DirectoryBinding {
     isAdministrator: false,
     pageKeyId: "",
     sessions: [],
+    closed: undefined,
+    refusal: undefined,
+    barredSec: 0,
+    hasLdapGroups: false,
   };
 }
 
@@ -1065,6 +1230,18 @@ export const DirectoryBinding: MessageFns<DirectoryBinding> = {
     }
     for (const v of message.sessions) {
       LoginSession.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.closed !== undefined) {
+      writer.uint32(74).string(message.closed);
+    }
+    if (message.refusal !== undefined) {
+      writer.uint32(82).string(message.refusal);
+    }
+    if (message.barredSec !== 0) {
+      writer.uint32(88).uint64(message.barredSec);
+    }
+    if (message.hasLdapGroups !== false) {
+      writer.uint32(96).bool(message.hasLdapGroups);
     }
     return writer;
   },
@@ -1144,6 +1321,221 @@ export const DirectoryBinding: MessageFns<DirectoryBinding> = {
             }
 
             message.sessions.push(LoginSession.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.closed = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.refusal = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.barredSec = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.hasLdapGroups = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLdapFinding(): LdapFinding {
+  return { ldapId: "", uid: 0, closed: undefined, refusal: undefined, groups: [], isAdministrator: false };
+}
+
+export const LdapFinding: MessageFns<LdapFinding> = {
+  encode(message: LdapFinding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ldapId !== "") {
+      writer.uint32(10).string(message.ldapId);
+    }
+    if (message.uid !== 0) {
+      writer.uint32(16).uint32(message.uid);
+    }
+    if (message.closed !== undefined) {
+      writer.uint32(26).string(message.closed);
+    }
+    if (message.refusal !== undefined) {
+      writer.uint32(34).string(message.refusal);
+    }
+    if (message.groups.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.groups) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.isAdministrator !== false) {
+      writer.uint32(48).bool(message.isAdministrator);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LdapFinding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLdapFinding();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ldapId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.closed = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.refusal = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.groups.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.groups.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isAdministrator = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUnbinding(): Unbinding {
+  return { ldap: false, oidc: false, reopens: false };
+}
+
+export const Unbinding: MessageFns<Unbinding> = {
+  encode(message: Unbinding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ldap !== false) {
+      writer.uint32(8).bool(message.ldap);
+    }
+    if (message.oidc !== false) {
+      writer.uint32(16).bool(message.oidc);
+    }
+    if (message.reopens !== false) {
+      writer.uint32(24).bool(message.reopens);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Unbinding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnbinding();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ldap = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.oidc = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.reopens = reader.bool();
             continue;
           }
         }
@@ -1464,10 +1856,13 @@ export const ChangeLogin: MessageFns<ChangeLogin> = {
         writer.uint32(66).string(message.change.value);
         break;
       case "unbind":
-        writer.uint32(72).bool(message.change.value);
+        Unbinding.encode(message.change.value, writer.uint32(74).fork()).join();
         break;
       case "home":
         writer.uint32(82).string(message.change.value);
+        break;
+      case "finding":
+        LdapFinding.encode(message.change.value, writer.uint32(90).fork()).join();
         break;
     }
     return writer;
@@ -1551,11 +1946,11 @@ export const ChangeLogin: MessageFns<ChangeLogin> = {
             continue;
           }
           case 9: {
-            if (tag !== 72) {
+            if (tag !== 74) {
               break;
             }
 
-            message.change = { $case: "unbind", value: reader.bool() };
+            message.change = { $case: "unbind", value: Unbinding.decode(reader, reader.uint32()) };
             continue;
           }
           case 10: {
@@ -1564,6 +1959,14 @@ export const ChangeLogin: MessageFns<ChangeLogin> = {
             }
 
             message.change = { $case: "home", value: reader.string() };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.change = { $case: "finding", value: LdapFinding.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -1,5 +1,6 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { type Grant, isSameGrant, needsPermissions, withGroupsOf } from '../../../core/access/grant.ts';
+import { wayOf } from '../../../core/login/binding.ts';
 import { readClient } from '../../../core/namespace/client-shelves.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
@@ -156,7 +157,8 @@ function checkActor(stored: ClientRights | undefined, seen: Grant | undefined, w
     groups,
     account,
   });
-  if (stored?.directory === undefined || isSameGrant(actorOf(seen ?? stored), actorOf(wanted))) return;
+  if (stored === undefined || wayOf(stored) === undefined) return;
+  if (isSameGrant(actorOf(seen ?? stored), actorOf(wanted))) return;
   throw new FsError(
     'EPERM',
     `the uid and the groups of ${stored.name} come from a directory; change them there`,

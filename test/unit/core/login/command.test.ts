@@ -95,6 +95,48 @@ describe('the command for people from a directory', () => {
     assert.match(admit(2, 0, { ...ALICE, oidcId: 'bb' }), /another entry/);
   });
 
+  const FOUND = { ldapId: 'cc', uid: 1_000, groups: [], isAdministrator: false };
+
+  it('lifts a bar only when neither directory has a reason', () => {
+    const { admit, alice, change } = site();
+    admit(1);
+    const check = (wanted: ChangeLogin['change']): string | undefined => {
+      change(wanted, alice().directory!.revision);
+      return alice().directory!.barred;
+    };
+    assert.equal(check({ $case: 'finding', value: { ...FOUND, closed: 'disabled' } }), 'disabled');
+    assert.equal(check({ $case: 'confirm', value: ALICE }), 'disabled');
+    assert.equal(check({ $case: 'finding', value: { ...FOUND, ldapId: '', refusal: 'off' } }), 'disabled');
+    assert.equal(check({ $case: 'unbind', value: { ldap: true, oidc: false, reopens: false } }), 'disabled');
+    assert.match(admit(2), /LDAP has closed/);
+    assert.equal(check({ $case: 'bar', value: 'ended' }), 'disabled');
+    assert.equal(check({ $case: 'finding', value: FOUND }), 'ended');
+    assert.equal(check({ $case: 'confirm', value: ALICE }), undefined);
+  });
+
+  it('takes the groups from LDAP from her first login there, until LDAP is off', () => {
+    const { admit, alice, change } = site();
+    const check = (wanted: ChangeLogin['change']): unknown => {
+      change(wanted, alice().directory!.revision);
+      return alice().groups?.all;
+    };
+    admit(1);
+    assert.deepEqual(check({ $case: 'finding', value: { ...FOUND, groups: [7] } }), [5]);
+    admit(2, 0, { ...ALICE, ldapId: 'cc', oidcId: '', gid: 7, groups: [7, 8] });
+    admit(3);
+    assert.deepEqual(check({ $case: 'confirm', value: ALICE }), [7, 8]);
+    assert.deepEqual(check({ $case: 'finding', value: { ...FOUND, groups: [7] } }), [7]);
+    check({ $case: 'finding', value: { ...FOUND, ldapId: '' } });
+    assert.deepEqual(check({ $case: 'confirm', value: ALICE }), [5]);
+  });
+
+  it('binds no client whose uid has changed since the check', () => {
+    const { alice, change, set } = site();
+    set({ ...LOCAL, squash: { uid: 7, gid: 7 } });
+    change({ $case: 'finding', value: { ...FOUND, closed: 'disabled' } });
+    assert.equal(alice().directory, undefined);
+  });
+
   it('deletes the refresh token with its person', () => {
     const { admit, apply, token } = site();
     admit(1);

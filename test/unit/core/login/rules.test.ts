@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { isServerId } from '../../../../src/base/address.ts';
-import { accountOfClaims, entryOfClaims } from '../../../../src/core/login/claims.ts';
+import { accountOfClaims, entryOfClaims, groupNotes } from '../../../../src/core/login/claims.ts';
 import { whyClosed } from '../../../../src/core/login/closed-account.ts';
 import { clientNameOf, idOf, judge } from '../../../../src/core/login/policy.ts';
-import { idOfSid, textOfSid } from '../../../../src/core/login/sids.ts';
+import { bytesOfSid, idOfSid, textOfSid } from '../../../../src/core/login/sids.ts';
 import { type Attempt, Throttle } from '../../../../src/core/login/throttle.ts';
 import type { OidcSettings } from '../../../../src/gen/ringfs/v1/login.ts';
 
@@ -28,6 +28,7 @@ describe('ids from SIDs', () => {
   it('reads only whole SIDs', () => {
     const bytes = Buffer.from('01020000000000052000000020020000', 'hex');
     assert.deepEqual([textOfSid(bytes), textOfSid(bytes.subarray(0, -1))], ['S-1-5-32-544', undefined]);
+    assert.deepEqual(Buffer.from(bytesOfSid('S-1-5-32-544')), bytes);
   });
 });
 
@@ -97,6 +98,16 @@ describe('claims', () => {
     for (const verified of [false, 'false', null]) {
       assert.ok('refusal' in accountOf('a@example.org', verified));
     }
+  });
+
+  it('tell which names of the settings miss a group only by its path', () => {
+    const gids = ['lab', 'other', '/files'].map((name) => ({ name, gid: 5 }));
+    const named = { ...settings, groupsClaim: 'groups', gids, policy: { allowed: { name: 'files' } } };
+    assert.deepEqual(groupNotes({ groups: ['/files', '/site/lab'] }, named as OidcSettings), [
+      'the claim groups has the groups /files, /site/lab',
+      'files in --allow-group matches none of these groups; write /files',
+      'lab in --gids matches none of these groups; write /site/lab',
+    ]);
   });
 
   it('give no gid for the name of a group, unless the settings do', () => {
