@@ -120,6 +120,7 @@ describe('commands for a running cluster', () => {
       mount: ['-f'],
       'alert set': ['--delay', '1m'],
       'client resume': ['--all'],
+      'login rebind': ['--all'],
       'client home': ['--owner', '1:1'],
       'quota set': ['/', '--files', '1'],
       'tier add': ['--code', '2+1', '--after', '0'],
