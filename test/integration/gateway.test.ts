@@ -181,6 +181,8 @@ describe('a gateway beside a mount', () => {
         '/past.css',
         '/cluster.css',
         '/people.css',
+        '/chores.css',
+        '/login.css',
         '/uplot.js',
         '/app.js',
       ],
