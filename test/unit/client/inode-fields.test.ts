@@ -54,8 +54,8 @@ const OTHER_NUMBERS = words(`
   Commit.sequence Commit.session Commit.uploadedAt CommitResult.index ContentEdit.holeFrom
   ContentEdit.holeTo ContentEdit.version CopyRange.length CopyRange.offset CopyRange.sourceOffset
   CreditReply.bytes CreditReply.directoryQuotas CreditReply.files CreditReply.groupQuotas CreditReply.round
-  CreditReply.userQuotas Delegation.epoch Dentry.since DirEntry.since DirectoryBinding.revision
-  DrainProgress.blocksLeft
+  CreditReply.userQuotas Delegation.epoch Dentry.since DirEntry.since DirectoryBinding.barredSec
+  DirectoryBinding.revision DrainProgress.blocksLeft
   DrainProgress.bytesLeft Extent.length Extent.offset Fallocate.length Fallocate.offset
   FinishReleases.id
   GetAttrRequest.entriesSince GetChunksReply.rowId GetChunksRequest.knownRow HandOver.moment
