@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import { isWithin } from '../../base/is-within.ts';
 import type { Grant } from '../../core/access/grant.ts';
 import { ANONYMOUS_ID } from '../../core/access/person.ts';
+import { areTwoPeople } from '../../core/login/binding.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError } from '../../text/cli-error.ts';
 
@@ -49,17 +50,10 @@ export function namesakesOf({ name, squash }: ClientRights, clients: readonly Cl
   return clients.filter((each) => each.name !== name && actsAs(each, squash.uid)).map((each) => each.name);
 }
 
-/**
- * Two entries of one directory are two people. An entry of LDAP and an account at a provider may be
- * one.
- */
 export const isAnotherPerson = (
   { directory: theirs }: ClientRights,
   hers: readonly ClientRights[],
-): boolean =>
-  hers.some(({ directory: own }) =>
-    (['ldapId', 'oidcId'] as const).some((id) => own?.[id] && theirs?.[id] && own[id] !== theirs[id]),
-  );
+): boolean => hers.some(({ directory: own }) => areTwoPeople(own, theirs));
 
 /** Names with another user or none that may be hers too, by their name or their directory. */
 export function suspectsOf(

@@ -17,6 +17,15 @@ const IDS = ['ldapId', 'oidcId'] as const;
 const hasIdOf = ({ directory }: ClientRights, person: DirectoryPerson): boolean =>
   IDS.some((id) => person[id] !== '' && person[id] === directory?.[id]);
 
+type Ids = Pick<DirectoryPerson, (typeof IDS)[number]>;
+
+/**
+ * Two entries of one directory are two people. An entry of LDAP and an account at a provider may be
+ * one.
+ */
+export const areTwoPeople = (one: Ids | undefined, other: Ids | undefined): boolean =>
+  IDS.some((id) => one?.[id] && other?.[id] && one[id] !== other[id]);
+
 /** Why `client` cannot be `person`. Undefined if it can. */
 export function bindingRefusal(client: ClientRights, person: DirectoryPerson): string | undefined {
   const { name, squash, directory } = client;
@@ -24,8 +33,7 @@ export function bindingRefusal(client: ClientRights, person: DirectoryPerson): s
   if (squash.uid !== person.uid) {
     return `the uid of ${name} has changed from ${squash.uid} to ${person.uid}; an administrator must revoke the name first`;
   }
-  const isOther = IDS.some((id) => person[id] && directory?.[id] && person[id] !== directory[id]);
-  return isOther
+  return areTwoPeople(person, directory)
     ? `the uid ${person.uid} belongs to ${name}, who has another entry in the directory; an administrator must revoke or rebind that name first`
     : undefined;
 }

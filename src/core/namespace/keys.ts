@@ -277,5 +277,4 @@ export function rowId(key: Uint8Array): RowId {
   return lastId;
 }
 
-export const refreshTokenKey = (name: string): Uint8Array =>
-  fromBinary(`${String.fromCharCode(TABLE.refreshToken)}${name}`);
+export const refreshTokenKey = (name: string): Uint8Array => bytesKey(TABLE.refreshToken, fromBinary(name));

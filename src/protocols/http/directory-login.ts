@@ -6,6 +6,7 @@ import { browserAddress } from './browser-address.ts';
 import { failureOf, GatewayError } from './errors.ts';
 import { cookieOf, setCookie, tokenCookie } from './login.ts';
 import { empty, json, SANDBOX_HEADERS } from './replies.ts';
+import { bytesUpTo } from './upload.ts';
 
 /** The routes of a login by password, or through an OpenID provider. */
 
@@ -76,13 +77,8 @@ function checkPrivate(request: HttpRequest, encrypted: boolean): void {
 
 /** Throws BAD_REQUEST, TOO_LARGE. No error repeats a part of the body. */
 async function passwordLoginOf({ body }: HttpRequest): Promise<PasswordLogin> {
-  let bytes = Buffer.alloc(0);
-  for await (const piece of body) {
-    bytes = Buffer.concat([bytes, piece]);
-    if (bytes.length > BODY_BYTES_MAX) {
-      throw new GatewayError('TOO_LARGE', 'the name or the password is too long');
-    }
-  }
+  const tooLarge = (): Error => new GatewayError('TOO_LARGE', 'the name or the password is too long');
+  const bytes = Buffer.from(await bytesUpTo(body, BODY_BYTES_MAX, tooLarge));
   const { name, password, device } = Object(parsed(bytes.toString()));
   if (typeof name === 'string' && typeof password === 'string' && name.length <= NAME_LENGTH_MAX) {
     return { name: name.trim(), password, device: typeof device === 'string' ? device : undefined };

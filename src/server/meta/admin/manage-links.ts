@@ -83,12 +83,15 @@ async function find(
     places.map(({ ino, path }) => ({ root: ino, path })),
   );
   const subtrees = new Map(placed.map(({ root: ino, path }) => [ino, { ino, path }]));
-  const states = open.map(({ link, maker }) => ({
-    link,
-    subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
-    isDead: generationOfLink(link, maker, accepted) === 'dead' || undefined,
-    isOld: generationOfLink(link, maker, accepted) === 'old' || undefined,
-  }));
+  const states = open.map(({ link, maker }) => {
+    const generation = generationOfLink(link, maker, accepted);
+    return {
+      link,
+      subtree: maker.subtree && (subtrees.get(maker.subtree.ino) ?? maker.subtree),
+      isDead: generation === 'dead' || undefined,
+      isOld: generation === 'old' || undefined,
+    };
+  });
   return {
     links: states.filter(({ link }) => living.has(link.ino)),
     lost: states.filter(({ link }) => !living.has(link.ino)),
