@@ -191,8 +191,11 @@ export class Dispatcher {
     const isAwaited = !IN_BACKGROUND.has(header.opcode);
     const update = this.#c.caches.updates.begin(header.pid, isAwaited);
     if (isAwaited) {
-      this.#c.caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
-      this.#c.caches.races.asked(header.nodeId, header.opcode, update);
+      const { moved, races, refusedOpens } = this.#c.caches;
+      const isOfWalk = OF_WALKS.has(header.opcode);
+      moved.asked(header.pid, header.nodeId, isOfWalk);
+      races.asked(header.nodeId, header.opcode, update);
+      if (!isOfWalk) refusedOpens.asked(header.pid, header.unique);
     }
     this.#profile?.begin(header);
     try {
@@ -256,11 +259,11 @@ export class Dispatcher {
     if (handler === undefined) return 'ENOSYS';
     const context = this.#context;
     if (context === undefined) throw new MalformedRequest('request before INIT');
-    const { uid, gid, pid, nodeId } = header;
+    const { uid, gid, pid, nodeId, unique } = header;
     const ctx = { caller: { uid, gid, pid }, signal, call };
     const ino = context.moved.inoOf(nodeId);
     if (context.attributes.adopt(ino)) context.inherited?.pin(ino);
-    return handler({ ino, nodeId, ctx, body, update }, context);
+    return handler({ ino, nodeId, unique, ctx, body, update }, context);
   }
 
   #deliver(header: RequestHeader, reply: Answer): void {

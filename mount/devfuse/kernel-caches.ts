@@ -15,6 +15,7 @@ import { KernelInodes } from './kernel-inodes.ts';
 import { KernelNames } from './kernel-names.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { ProvisionalAttributes } from './provisional-attributes.ts';
+import { RefusedOpens } from './renames/refused-opens.ts';
 import { RenameRaces } from './renames/rename-races.ts';
 import type { InheritedInodes } from './takeover/inherited-inodes.ts';
 
@@ -28,6 +29,7 @@ export interface KernelCaches {
   readonly names: KernelNames;
   readonly moved: MovedDirectories;
   readonly races: RenameRaces;
+  readonly refusedOpens: RefusedOpens;
   readonly lookups: FailedLookups;
   readonly pages: AppendedPages;
   readonly inodes: KernelInodes;
@@ -83,6 +85,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     names,
     moved: new MovedDirectories((ino) => recalled(ino, false), intents),
     races: new RenameRaces(timers),
+    refusedOpens: new RefusedOpens(timers, intents),
     lookups: new FailedLookups(),
     pages: new AppendedPages({ channel, timers }),
     inodes,

@@ -118,7 +118,9 @@ function present(search: Search, found: Attr): Answer | Promise<Answer> {
     return wait.then(() => lookupName(search));
   }
   const isInherited =
-    context.inherited?.has(found.ino) === true && context.races.mayFollowInherited(search.lookup, found);
+    context.inherited?.has(found.ino) === true &&
+    context.races.mayFollowInherited(search.lookup, found) &&
+    !context.refusedOpens.isRepeating(request.ctx.caller.pid);
   if (sources.length > 0 || isInherited) return aliasReply(request, context, search.lookup, found, sources);
   const reply = entryReply(found, request, context, name);
   context.races.answered(search.lookup, found, request.update);

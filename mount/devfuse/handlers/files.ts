@@ -31,6 +31,7 @@ import { encodeEmpty } from '../protocol/plain.ts';
 import { MalformedRequest } from '../protocol/wire.ts';
 import { changedRights } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
+import { refusesOpen } from './rename-targets.ts';
 import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts';
 
 /**
@@ -90,7 +91,7 @@ export const open: Handler = async (request, context) => {
   const { flags, killSuidSgid } = decodeOpen(body);
   // No notice reaches the pages of an alias, so its descriptors bypass them. See RenameRaces.
   const isAlias = request.nodeId !== ino;
-  if (isAlias && context.races.refusesOpen(request.nodeId)) {
+  if (isAlias && refusesOpen(request, context)) {
     await context.names.withdraw(ino);
     return 'ESTALE';
   }

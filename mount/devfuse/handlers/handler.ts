@@ -13,6 +13,8 @@ export interface Request {
   readonly ino: Ino;
   /** The kernel's name for `ino`. It differs for the alias of a moved directory. */
   readonly nodeId: number;
+  /** The kernel's number for this request. */
+  readonly unique: number;
   readonly update: ReplyUpdate;
   /** `ctx.signal` is aborted if the caller is interrupted. After the reply, it serves others. */
   readonly ctx: OpContext;

@@ -66,3 +66,13 @@ export function aliasReply(
     undelivered: () => fileSystem.forget(moved.forgotten(node, 1), 1),
   };
 }
+
+/** Whether the OPEN of a file's alias gets ESTALE. See RefusedOpens. */
+export function refusesOpen(
+  { ctx, nodeId, unique }: Request,
+  { races, refusedOpens }: HandlerContext,
+): boolean {
+  if (ctx.caller.pid !== 0) return refusedOpens.refuses(ctx.caller.pid, unique);
+  const key = races.nameOf(nodeId);
+  return key !== undefined && refusedOpens.refusesHidden(key);
+}

@@ -12,8 +12,6 @@ import { type Period, RecentNames, type ToldName } from './recent-names.ts';
 /** Threads whose last requests are remembered, and recent aliases. */
 const THREADS_MAX = 4096;
 const ALIASES_MAX = 1024;
-/** An OPEN within this time after a refused one may be its repetition, which must not fail. */
-const REPEATED_OPEN_MS_MAX = 5_000;
 /** A successor has read the requests that have waited for it within this time. */
 const INHERITED_MS = 4_000;
 /** An inode with an older ctime was not renamed during the takeover, even if the clocks differ. */
@@ -63,8 +61,6 @@ export class RenameRaces {
   readonly #recent: RecentNames;
   readonly #threads = new LruMap<number, ThreadRequests>(THREADS_MAX);
   readonly #aliases = new LruMap<number, { key: string; sources: ToldName[] }>(ALIASES_MAX);
-  /** By the key of a name: when the OPEN of its alias was refused. */
-  readonly #refusedOpens = new LruMap<string, number>(ALIASES_MAX);
   #isInheriting = false;
 
   constructor(timers: Timers) {
@@ -166,14 +162,9 @@ export class RenameRaces {
     if (found !== undefined && isDirectory(attr!)) found.reply = reply;
   }
 
-  /** Whether the OPEN of a file's alias gets ESTALE, so that the call finds the file itself. */
-  refusesOpen(node: number): boolean {
-    const key = this.#aliases.peek(node)?.key;
-    if (key === undefined) return false;
-    const [nowMs, lastMs] = [this.#timers.nowMs(), this.#refusedOpens.peek(key)];
-    if (lastMs !== undefined && nowMs < lastMs + REPEATED_OPEN_MS_MAX) return false;
-    this.#refusedOpens.set(key, nowMs);
-    return true;
+  /** The key of the name whose LOOKUP has got this alias. Undefined for an old one. */
+  nameOf(alias: number): string | undefined {
+    return this.#aliases.peek(alias)?.key;
   }
 
   /**

@@ -4,7 +4,7 @@ OTHER shows DIRECTORY through another mount. Each line of input is answered with
 since the last line, in milliseconds. The line `rounds` first waits for a round of every load. At the
 end of the input, the loads stop, and are judged in OTHER.
 """
-import fcntl, glob, hashlib, mmap, multiprocessing, os, shutil, signal, sqlite3, subprocess, sys, tempfile, time
+import concurrent.futures, fcntl, glob, hashlib, mmap, multiprocessing, os, shutil, signal, sqlite3, subprocess, sys, tempfile, time
 
 HERE, OTHER = sys.argv[1:]
 PACE = float(os.environ.get("PACE", 1))
@@ -83,6 +83,18 @@ def reader(rounds):
         os.fsync(theirs)
         with open(f"{HERE}/both/pages", "rb") as again:
             assert again.read() == os.pread(ours, size, 0) == content(n, size)
+
+
+def opener(rounds):
+    """A successor may take the first lookup of a new thread for a part of a rename."""
+    os.mkdir(f"{HERE}/opened")
+    os.chdir(f"{HERE}/opened")
+    os.mknod("file")
+    for n in rounds(0.02):
+        if n % 200 == 0:
+            os.chmod("file", 0o600)
+        with concurrent.futures.ThreadPoolExecutor() as new_thread:
+            os.close(new_thread.submit(os.open, "file", os.O_RDONLY).result())
 
 
 def listing(rounds):
@@ -207,7 +219,7 @@ class Load:
 
 
 os.mkdir(f"{HERE}/both")
-works = appender, large_files, mapped, reader, listing, locks, git, sqlite, postgresql
+works = appender, large_files, mapped, reader, opener, listing, locks, git, sqlite, postgresql
 prepared = processes.Barrier(len(works))
 loads = [Load(work) for work in works]
 for line in sys.stdin:

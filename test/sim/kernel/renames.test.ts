@@ -34,8 +34,9 @@ const MISTAKES: Readonly<Record<string, (caches: KernelCaches) => void>> = {
     races.sourcesOf = (lookup, found) =>
       isRegular(found) && found.nlink > 1 ? [] : sourcesOf(lookup, found);
   },
-  'each OPEN of an alias is refused': ({ races }) => {
-    races.refusesOpen = () => true;
+  'each OPEN of an alias is refused': ({ refusedOpens }) => {
+    refusedOpens.refuses = () => true;
+    refusedOpens.refusesHidden = () => true;
   },
 };
 

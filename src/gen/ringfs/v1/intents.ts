@@ -53,6 +53,8 @@ export const IntentKind = {
   /** INODE - The kinds from 64 on are optional. A ResultIntent carries them, so an earlier release drops them. */
   INODE: 64,
   OVERDRAFT: 65,
+  /** REFUSED_OPEN - its message is in kernel_intents.proto */
+  REFUSED_OPEN: 66,
 } as const;
 
 export type IntentKind = typeof IntentKind[keyof typeof IntentKind];
@@ -88,6 +90,7 @@ export namespace IntentKind {
   export type PAST_HANDLE = typeof IntentKind.PAST_HANDLE;
   export type INODE = typeof IntentKind.INODE;
   export type OVERDRAFT = typeof IntentKind.OVERDRAFT;
+  export type REFUSED_OPEN = typeof IntentKind.REFUSED_OPEN;
 }
 
 /** What the first worker has learned before it mounted. */

@@ -40,6 +40,15 @@ export interface AliasIntent {
   parent?: number | undefined;
 }
 
+/** A thread whose OPEN of an alias got ESTALE. Linux repeats its call once. */
+export interface RefusedOpenIntent {
+  thread: number;
+  /** the number of that request */
+  refused: number;
+  /** the number of the thread's next request after its path walk */
+  repeated?: number | undefined;
+}
+
 /** An inode that the kernel uses without a name. */
 export interface PinnedIntent {
   ino: number;
@@ -402,6 +411,74 @@ export const AliasIntent: MessageFns<AliasIntent> = {
             }
 
             message.parent = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRefusedOpenIntent(): RefusedOpenIntent {
+  return { thread: 0, refused: 0, repeated: undefined };
+}
+
+export const RefusedOpenIntent: MessageFns<RefusedOpenIntent> = {
+  encode(message: RefusedOpenIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.thread !== 0) {
+      writer.uint32(8).uint32(message.thread);
+    }
+    if (message.refused !== 0) {
+      writer.uint32(16).uint64(message.refused);
+    }
+    if (message.repeated !== undefined) {
+      writer.uint32(24).uint64(message.repeated);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RefusedOpenIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRefusedOpenIntent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.thread = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.refused = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.repeated = longToNumber(reader.uint64());
             continue;
           }
         }
