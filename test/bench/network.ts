@@ -42,7 +42,7 @@ async function runLab(options: Options, scratch: string): Promise<boolean> {
       TMPDIR: scratch,
       AWS_EC2_METADATA_DISABLED: 'true',
       RINGFS_CONFIG_DIR: `${scratch}/etc`,
-      RINGFS_RUN_DIR: scratch,
+      RINGFS_RUN_DIR: `${scratch}/run`,
       RINGFS_UNSENT_DIR: `${scratch}/unsent`,
     },
   });

@@ -81,3 +81,6 @@ export function expectNames(listing: string, count: number): void {
   const found = new Set(listing.match(/file-\d{7}/g)).size;
   if (found !== count) throw new Error(`the listing has ${found} names instead of ${count}`);
 }
+
+/** A buffer for a copy of `content`. It is filled, so that a timed read causes no page fault. */
+export const roomFor = (content: Buffer): Buffer => Buffer.allocUnsafe(content.length).fill(0);

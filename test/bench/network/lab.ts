@@ -24,6 +24,8 @@ const detach = `findmnt -rn -o FSTYPE,TARGET | awk '/^fuse(blk)?[. ]/ { print $2
   case "$1/ $2/" in "$point"/* | *" $point"/*) ;; *) umount -icl "$point" || true ;; esac
 done`;
 shell(detach, scratch, import.meta.dirname);
+// A mount keeps its intent log in memory, as in /run. On a disk, each written byte would go there.
+shell('mkdir "$1" && mount -t tmpfs run "$1"', process.env['RINGFS_RUN_DIR']!);
 
 const far = await connect(pass, `${scratch}/link.log`);
 const link = await measureLink(far, pass.rttMs);

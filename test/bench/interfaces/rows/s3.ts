@@ -1,6 +1,6 @@
 import { MIB } from '../../../../src/base/limits.ts';
 import { inParallel, numbers } from '../../compare/async-files.ts';
-import { expectContent, expectNames, firstOf } from '../file-sets.ts';
+import { expectContent, expectNames, firstOf, roomFor } from '../file-sets.ts';
 import type { Row, Turn } from '../row.ts';
 import { S3Store } from '../stores/s3.ts';
 import { forEachFile } from '../stores/store.ts';
@@ -77,10 +77,10 @@ export const s3Rows: readonly Row[] = [
     async run(turn) {
       const { key, parts } = partsOf(turn);
       await using store = S3.open(turn);
-      const found: Buffer[] = [];
+      const found = parts.map(roomFor);
       await turn.timed(() =>
         inParallel(LANES, numbers(parts.length), async (i) => {
-          found[i] = await store.getRange(key, i * PART_MIB * MIB, parts[i]!.length);
+          found[i] = await store.getRange(key, i * PART_MIB * MIB, found[i]!);
         }),
       );
       for (const [i, part] of parts.entries()) expectContent(found[i], part, `range ${i}`);

@@ -1,5 +1,5 @@
 /** The rows that all interfaces for whole files have. */
-import { expectNames, expectSet, type Shape } from '../file-sets.ts';
+import { expectNames, expectSet, firstOf, roomFor, type Shape } from '../file-sets.ts';
 import { type Row, type Turn, unitOf } from '../row.ts';
 import { forEachFile, type Store } from '../stores/store.ts';
 
@@ -75,7 +75,8 @@ export function writeAndRead(way: Writable, load: Load): Row[] {
       async run(turn) {
         const set = setOf(turn, way, load);
         await using store = await way.open(turn);
-        expectSet(await turn.timed(() => forEachFile(set, load.lanes, (path) => store.get(path))), set);
+        const room = load.shape === 'file' ? roomFor(firstOf(set)[1]) : undefined;
+        expectSet(await turn.timed(() => forEachFile(set, load.lanes, (path) => store.get(path, room))), set);
       },
     },
   ];

@@ -22,8 +22,11 @@ export class HttpClient {
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   }
 
-  /** `path` is below the base, and has no leading slash. Throws unless the status is 2xx. */
-  ask(method: string, path: string, body?: Buffer, headers?: Headers): Promise<Answer> {
+  /**
+   * `path` is below the base, and has no leading slash. Throws unless the status is 2xx. The answer
+   * goes into `room` if that is given, because new memory costs a load more than the transfer.
+   */
+  ask(method: string, path: string, body?: Buffer, headers?: Headers, room?: Buffer): Promise<Answer> {
     const { hostname: host, port, pathname } = this.#base;
     const options = {
       agent: this.#agent,
@@ -36,9 +39,15 @@ export class HttpClient {
     return new Promise((resolve, reject) => {
       const sent = request(options, (response) => {
         const pieces: Buffer[] = [];
-        response.on('data', (piece: Buffer) => pieces.push(piece)).on('error', reject);
+        let length = 0;
+        response.on('error', reject).on('data', (piece: Buffer) => {
+          if (room === undefined) pieces.push(piece);
+          else piece.copy(room, Math.min(length, room.length));
+          length += piece.length;
+        });
         response.on('end', () => {
-          const all = Buffer.concat(pieces);
+          if (length > (room?.length ?? length)) return reject(new Error(`${path} has ${length} bytes`));
+          const all = room?.subarray(0, length) ?? Buffer.concat(pieces);
           if (response.statusCode! < 300) return resolve({ headers: response.headers, body: all });
           reject(
             new Error(
@@ -51,8 +60,8 @@ export class HttpClient {
     });
   }
 
-  async get(path: string): Promise<Buffer> {
-    return (await this.ask('GET', path)).body;
+  async get(path: string, room?: Buffer): Promise<Buffer> {
+    return (await this.ask('GET', path, undefined, undefined, room)).body;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -66,7 +75,7 @@ export function davStore({ dav, token }: Access): Store {
   return {
     mkdir: (directory) => client.ask('MKCOL', directory),
     put: (path, content) => client.ask('PUT', path, content),
-    get: (path) => client.get(path),
+    get: (path, room) => client.get(path, room),
     list: async (directory) =>
       String((await client.ask('PROPFIND', `${directory}/`, undefined, { depth: '1' })).body),
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
@@ -83,7 +92,7 @@ export function httpStore({ files, page, token }: Access): Omit<Store, 'list'> {
       await routes.ask('POST', `v1/mkdir/${directory}`);
     },
     put: (path, content) => client.ask('PUT', path, content),
-    get: (path) => client.get(path),
+    get: (path, room) => client.get(path, room),
     [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
   };
 }

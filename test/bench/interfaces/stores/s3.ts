@@ -12,6 +12,7 @@ interface Call {
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Buffer;
   readonly headers?: Readonly<Record<string, string>>;
+  readonly room?: Buffer | undefined;
 }
 
 const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
@@ -41,12 +42,14 @@ export class S3Store implements Store {
     return this.#ask('PUT', key, { body });
   }
 
-  async get(key: string): Promise<Buffer> {
-    return (await this.#ask('GET', key)).body;
+  async get(key: string, room?: Buffer): Promise<Buffer> {
+    return (await this.#ask('GET', key, { room })).body;
   }
 
-  async getRange(key: string, start: number, bytes: number): Promise<Buffer> {
-    return (await this.#ask('GET', key, { headers: { range: `bytes=${start}-${start + bytes - 1}` } })).body;
+  /** Asks for as many bytes as `room` has. */
+  async getRange(key: string, start: number, room: Buffer): Promise<Buffer> {
+    const headers = { range: `bytes=${start}-${start + room.length - 1}` };
+    return (await this.#ask('GET', key, { headers, room })).body;
   }
 
   remove(key: string): Promise<Answer> {
@@ -89,7 +92,7 @@ export class S3Store implements Store {
   }
 
   /** Signs with AWS Signature Version 4. The keys of the rows need no escapes. */
-  #ask(method: string, key: string, { query = {}, body, headers }: Call = {}): Promise<Answer> {
+  #ask(method: string, key: string, { query = {}, body, headers, room }: Call = {}): Promise<Answer> {
     const path = key === '' ? BUCKET : `${BUCKET}/${key}`;
     const search = Object.keys(query)
       .sort()
@@ -108,10 +111,12 @@ export class S3Store implements Store {
       'hex',
     );
     const authorization = `AWS4-HMAC-SHA256 Credential=${ACCESS_KEY}/${scope}, SignedHeaders=${SIGNED_HEADERS}, Signature=${signature}`;
-    return this.#client.ask(method, search === '' ? path : `${path}?${search}`, body, {
-      ...headers,
-      ...signed,
-      authorization,
-    });
+    return this.#client.ask(
+      method,
+      search === '' ? path : `${path}?${search}`,
+      body,
+      { ...headers, ...signed, authorization },
+      room,
+    );
   }
 }

@@ -5,7 +5,8 @@ import type { FileSet } from '../file-sets.ts';
 export interface Store {
   mkdir(directory: string): Promise<unknown>;
   put(path: string, content: Buffer): Promise<unknown>;
-  get(path: string): Promise<Uint8Array>;
+  /** The content may go into `room`. */
+  get(path: string, room?: Buffer): Promise<Uint8Array>;
   /** All pages, as text that has the names. */
   list(directory: string): Promise<string>;
   [Symbol.asyncDispose](): Promise<void>;
