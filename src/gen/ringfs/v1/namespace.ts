@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { SetMilestone } from "./descent.ts";
 import { LastBackup } from "./last_backups.ts";
 import { ChangeLogin, DirectoryBinding } from "./login.ts";
@@ -1479,7 +1480,7 @@ function createBaseAttr(): Attr {
     version: 0,
     dataVersion: 0,
     parent: 0,
-    symlinkTarget: new Uint8Array(0),
+    symlinkTarget: EMPTY_BYTES,
     hasXattrs: false,
     hasAccessAcl: false,
     hasDefaultAcl: false,
@@ -2094,10 +2095,10 @@ function createBaseExtent(): Extent {
   return {
     offset: 0,
     length: 0,
-    blockId: new Uint8Array(0),
+    blockId: EMPTY_BYTES,
     blockOffset: 0,
     blockLength: 0,
-    inline: new Uint8Array(0),
+    inline: EMPTY_BYTES,
     packable: undefined,
     sealed: undefined,
   };
@@ -2361,12 +2362,12 @@ export const Chunk: MessageFns<Chunk> = {
 function createBaseMakeNode(): MakeNode {
   return {
     parent: 0,
-    name: new Uint8Array(0),
+    name: EMPTY_BYTES,
     mode: 0,
     uid: 0,
     gid: 0,
     rdev: 0,
-    symlinkTarget: new Uint8Array(0),
+    symlinkTarget: EMPTY_BYTES,
     umask: 0,
     ino: undefined,
     unnamed: undefined,
@@ -2573,7 +2574,7 @@ export const Unnamed: MessageFns<Unnamed> = {
 };
 
 function createBaseLink(): Link {
-  return { ino: 0, parent: 0, name: new Uint8Array(0) };
+  return { ino: 0, parent: 0, name: EMPTY_BYTES };
 }
 
 export const Link: MessageFns<Link> = {
@@ -2641,7 +2642,7 @@ export const Link: MessageFns<Link> = {
 };
 
 function createBaseUnlink(): Unlink {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: EMPTY_BYTES };
 }
 
 export const Unlink: MessageFns<Unlink> = {
@@ -2698,7 +2699,7 @@ export const Unlink: MessageFns<Unlink> = {
 };
 
 function createBaseRemoveDir(): RemoveDir {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: EMPTY_BYTES };
 }
 
 export const RemoveDir: MessageFns<RemoveDir> = {
@@ -2755,7 +2756,7 @@ export const RemoveDir: MessageFns<RemoveDir> = {
 };
 
 function createBaseRename(): Rename {
-  return { parent: 0, name: new Uint8Array(0), newParent: 0, newName: new Uint8Array(0), flags: 0 };
+  return { parent: 0, name: EMPTY_BYTES, newParent: 0, newName: EMPTY_BYTES, flags: 0 };
 }
 
 export const Rename: MessageFns<Rename> = {
@@ -3471,8 +3472,8 @@ export const CopyRange: MessageFns<CopyRange> = {
 function createBaseSetXattr(): SetXattr {
   return {
     ino: 0,
-    name: new Uint8Array(0),
-    value: new Uint8Array(0),
+    name: EMPTY_BYTES,
+    value: EMPTY_BYTES,
     flags: 0,
     clearSgid: false,
     bindsRecord: undefined,
@@ -3577,7 +3578,7 @@ export const SetXattr: MessageFns<SetXattr> = {
 };
 
 function createBaseRemoveXattr(): RemoveXattr {
-  return { ino: 0, name: new Uint8Array(0) };
+  return { ino: 0, name: EMPTY_BYTES };
 }
 
 export const RemoveXattr: MessageFns<RemoveXattr> = {
@@ -4268,7 +4269,7 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
 };
 
 function createBaseDentryTarget(): DentryTarget {
-  return { parent: 0, name: new Uint8Array(0), ino: 0 };
+  return { parent: 0, name: EMPTY_BYTES, ino: 0 };
 }
 
 export const DentryTarget: MessageFns<DentryTarget> = {
@@ -5399,7 +5400,7 @@ export const Edits: MessageFns<Edits> = {
 };
 
 function createBaseEntryEdit(): EntryEdit {
-  return { parent: 0, name: new Uint8Array(0), before: undefined, after: undefined };
+  return { parent: 0, name: EMPTY_BYTES, before: undefined, after: undefined };
 }
 
 export const EntryEdit: MessageFns<EntryEdit> = {
@@ -5678,7 +5679,7 @@ export const SentExtents: MessageFns<SentExtents> = {
 };
 
 function createBaseXattrEdit(): XattrEdit {
-  return { ino: 0, name: new Uint8Array(0), value: undefined, leftOut: false };
+  return { ino: 0, name: EMPTY_BYTES, value: undefined, leftOut: false };
 }
 
 export const XattrEdit: MessageFns<XattrEdit> = {
@@ -6785,7 +6786,7 @@ function createBaseSnapshot(): Snapshot {
     path: "",
     moment: 0,
     time: undefined,
-    request: new Uint8Array(0),
+    request: EMPTY_BYTES,
     schedule: "",
     silentClients: [],
     purged: undefined,
@@ -7936,7 +7937,7 @@ export const Forget: MessageFns<Forget> = {
 };
 
 function createBaseForgottenRow(): ForgottenRow {
-  return { key: new Uint8Array(0), died: 0 };
+  return { key: EMPTY_BYTES, died: 0 };
 }
 
 export const ForgottenRow: MessageFns<ForgottenRow> = {
@@ -8431,7 +8432,7 @@ export const KnownCluster: MessageFns<KnownCluster> = {
 };
 
 function createBaseRepack(): Repack {
-  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, files: [] };
+  return { blockId: EMPTY_BYTES, blockLength: 0, uploadedAt: 0, files: [] };
 }
 
 export const Repack: MessageFns<Repack> = {
@@ -8567,7 +8568,7 @@ export const MovedFile: MessageFns<MovedFile> = {
 };
 
 function createBaseMovePack(): MovePack {
-  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
+  return { blockId: EMPTY_BYTES, blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
 }
 
 export const MovePack: MessageFns<MovePack> = {
@@ -8657,7 +8658,7 @@ export const MovePack: MessageFns<MovePack> = {
 };
 
 function createBaseMovedRange(): MovedRange {
-  return { blockId: new Uint8Array(0), blockOffset: 0, length: 0, newOffset: 0 };
+  return { blockId: EMPTY_BYTES, blockOffset: 0, length: 0, newOffset: 0 };
 }
 
 export const MovedRange: MessageFns<MovedRange> = {
@@ -8828,7 +8829,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
 };
 
 function createBaseOpenSession(): OpenSession {
-  return { nonce: new Uint8Array(0), client: "", time: undefined, keyName: undefined };
+  return { nonce: EMPTY_BYTES, client: "", time: undefined, keyName: undefined };
 }
 
 export const OpenSession: MessageFns<OpenSession> = {
@@ -9166,7 +9167,7 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
 };
 
 function createBaseBlockCopy(): BlockCopy {
-  return { blockId: new Uint8Array(0), length: 0, uploadedAt: 0 };
+  return { blockId: EMPTY_BYTES, length: 0, uploadedAt: 0 };
 }
 
 export const BlockCopy: MessageFns<BlockCopy> = {
@@ -9326,7 +9327,7 @@ export const MarkBlocks: MessageFns<MarkBlocks> = {
 };
 
 function createBaseCondemnedBlock(): CondemnedBlock {
-  return { blockId: new Uint8Array(0), condemnedAt: 0 };
+  return { blockId: EMPTY_BYTES, condemnedAt: 0 };
 }
 
 export const CondemnedBlock: MessageFns<CondemnedBlock> = {
@@ -9429,7 +9430,7 @@ export const DropBlocks: MessageFns<DropBlocks> = {
 };
 
 function createBaseMarkedBlock(): MarkedBlock {
-  return { blockId: new Uint8Array(0), markedAt: 0 };
+  return { blockId: EMPTY_BYTES, markedAt: 0 };
 }
 
 export const MarkedBlock: MessageFns<MarkedBlock> = {
@@ -10453,7 +10454,7 @@ function createBaseSharedLink(): SharedLink {
     keyId: "",
     ino: 0,
     isDirectory: false,
-    path: new Uint8Array(0),
+    path: EMPTY_BYTES,
     createdSec: 0,
     expiresSec: 0,
     follows: undefined,
@@ -10682,7 +10683,7 @@ export const FollowedFile: MessageFns<FollowedFile> = {
 };
 
 function createBaseLinkedName(): LinkedName {
-  return { parent: 0, name: new Uint8Array(0) };
+  return { parent: 0, name: EMPTY_BYTES };
 }
 
 export const LinkedName: MessageFns<LinkedName> = {
@@ -11334,7 +11335,7 @@ function createBaseInvitedClient(): InvitedClient {
     readOnly: false,
     squash: undefined,
     subtree: undefined,
-    sealedContentKey: new Uint8Array(0),
+    sealedContentKey: EMPTY_BYTES,
     joins: undefined,
     groups: undefined,
     account: undefined,
@@ -12064,7 +12065,7 @@ export const InitCluster: MessageFns<InitCluster> = {
 };
 
 function longToNumber(int64: { toString(): string }): number {
-  const num = globalThis.Number(int64.toString());
+  const num = globalThis.Number(int64);
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
