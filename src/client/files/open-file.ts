@@ -1,4 +1,4 @@
-import { concatBytes, toBinary } from '../../base/bytes.ts';
+import { concatBytes, toBinary, totalLength } from '../../base/bytes.ts';
 import { FsError, hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { type Part, writeParts } from '../../base/parts.ts';
@@ -134,7 +134,8 @@ export class OpenFile {
   }
 
   /**
-   * `stream` that tells the holes, and takes no time for them.
+   * `stream` that tells the holes, and takes no time for them. Each part is valid until the next one
+   * is asked for. A new buffer for each would cost page faults, and collections of the whole heap.
    *
    * @internal
    */
@@ -145,18 +146,25 @@ export class OpenFile {
   #parts(held: HeldVersion, start: number, end: number): AsyncGenerator<Part, void> {
     const { size, allocatedBytes } = held.attr;
     if (end > size) throw new FsError('EIO', 'the file became shorter while it was read');
-    if (allocatedBytes >= size) return this.#pieces(held, start, end);
+    const room = end - start > STREAM_READ_BYTES ? new Uint8Array(STREAM_READ_BYTES) : undefined;
+    if (allocatedBytes >= size) return this.#pieces(held, start, end, room);
     const whole = { from: start, to: end };
-    return sparseStream(whole, held.data(whole), ({ from, to }) => this.#pieces(held, from, to));
+    return sparseStream(whole, held.data(whole), ({ from, to }) => this.#pieces(held, from, to, room));
   }
 
-  async *#pieces(held: HeldVersion, start: number, end: number): AsyncGenerator<Uint8Array, void> {
+  /** Without `room`, each piece has a buffer of its own. */
+  async *#pieces(
+    held: HeldVersion,
+    start: number,
+    end: number,
+    room?: Uint8Array,
+  ): AsyncGenerator<Uint8Array, void> {
     if (end - start > STREAM_READ_BYTES) this.#tree.files.willRead(this.#handle, start, end);
     for (let at = start; at < end; ) {
       const to = Math.min(at + STREAM_READ_BYTES, chunkStart(chunkOf(at) + 1), end, held.attr.size);
       if (to <= at) throw new FsError('EIO', 'the file became shorter while it was read');
       // An ordinary read also drives the read-ahead, whose blocks an older version mostly shares.
-      const present = await this.#readCopy(at, to - at);
+      const present = await this.#readCopy(at, to - at, room);
       const piece = present.length > 0 && (await held.isCurrent()) ? present : await held.read(at, to);
       at += piece.length;
       yield piece;
@@ -164,12 +172,13 @@ export class OpenFile {
   }
 
   /** A view would keep its whole block in memory for as long as a slow consumer needs it. */
-  async #readCopy(offset: number, length: number): Promise<Uint8Array> {
+  async #readCopy(offset: number, length: number, room?: Uint8Array): Promise<Uint8Array> {
     const pins = new Pins();
     const reading = this.#tree.files.read(this.#ctx, this.#ino, this.#handle, offset, length, pins);
     this.#reading = reading;
     try {
-      return concatBytes(await reading);
+      const pieces = await reading;
+      return concatBytes(pieces, room?.subarray(0, totalLength(pieces)));
     } finally {
       pins.release();
     }
