@@ -1,12 +1,10 @@
+import { OWNER_ID_MAX } from '../base/limits.ts';
 import type { Owner } from '../gen/ringfs/v1/namespace.ts';
 import { type Database, entryOf, idOf } from '../io/os/owner-names.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import { printable } from '../text/terminal-text.ts';
 
 /** Users and groups by the names that this machine knows. */
-
-/** One more means "unchanged" to chown(2). */
-const OWNER_ID_MAX = 2 ** 32 - 2;
 
 /** Throws CliError. */
 export function ownerId(database: Database, text: string): number {

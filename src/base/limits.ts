@@ -12,6 +12,8 @@ export const GIB = 1024 * MIB;
 export const NAME_BYTES_MAX = 255;
 /** Linux PATH_MAX without the terminating zero. Also the longest target of a symbolic link. */
 export const SYMLINK_TARGET_BYTES_MAX = 4095;
+/** The highest uid or gid. One more means "unchanged" to chown(2). */
+export const OWNER_ID_MAX = 2 ** 32 - 2;
 /** Linux XATTR_NAME_MAX. */
 export const XATTR_NAME_BYTES_MAX = 255;
 /** Linux XATTR_SIZE_MAX. */

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import { isAddress, isServerId } from '../base/address.ts';
 import { DAY, HOUR, secondsOfDuration } from '../base/duration.ts';
+import { OWNER_ID_MAX } from '../base/limits.ts';
 import type { LogFormat, LogLevel } from '../io/log/pino-logger.ts';
 import { usageError } from './cli-error.ts';
 import { warn } from './terminal-text.ts';
@@ -87,7 +88,7 @@ export const integer =
   };
 
 /** 2^32 - 1 is not an id: chown(2) reads it as "do not change". */
-export const parseUserId = integer(0, 2 ** 32 - 2);
+export const parseUserId = integer(0, OWNER_ID_MAX);
 
 export function parseOwner(text: string): { readonly uid: number; readonly gid: number } {
   const [uid = '', gid, ...more] = text.split(':');

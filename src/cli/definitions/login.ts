@@ -1,7 +1,7 @@
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import { isLoopback } from '../../base/address.ts';
 import { HOUR } from '../../base/duration.ts';
-import { KIB, LOGIN_SESSION_SEC_MAX } from '../../base/limits.ts';
+import { KIB, LOGIN_SESSION_SEC_MAX, OWNER_ID_MAX } from '../../base/limits.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { duration, integer, space } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
@@ -60,7 +60,7 @@ function parseGids(text: string): readonly { readonly name: string; readonly gid
     if (name === undefined) {
       throw new InvalidArgumentError('Write pairs such as staff=5000,lab=5001, or none.');
     }
-    return { name, gid: integer(1, 2 ** 32 - 2)(gid!) };
+    return { name, gid: integer(1, OWNER_ID_MAX)(gid!) };
   });
 }
 
@@ -111,7 +111,7 @@ const withPolicy = sharedOptions((command, checkEvery: string) =>
     .option('--no-homes', 'make no homes')
     .option('--home-quota <size>', 'the quota of each new home, such as 50G', parseHomeQuota)
     .option('--no-home-quota', 'new homes get no quota')
-    .option('--min-uid <uid>', 'refuse lower uids (at first: 1000)', integer(UID_MIN_LEAST, 2 ** 32 - 2))
+    .option('--min-uid <uid>', 'refuse lower uids (at first: 1000)', integer(UID_MIN_LEAST, OWNER_ID_MAX))
     .option(
       '--session-time <time>',
       'a browser must log in again after it (at first: 12h)',

@@ -1,3 +1,4 @@
+import { OWNER_ID_MAX } from '../../base/limits.ts';
 import type { DirectoryPerson, LoginPolicy } from '../../gen/ringfs/v1/login.ts';
 import { GROUPS_MAX } from '../access/grant.ts';
 
@@ -24,8 +25,6 @@ export type Verdict =
 
 /** The dynamic users of systemd, `nobody`, and the -1 of 16 bits. */
 const HIGH_SYSTEM_UIDS = [61_184, 65_535] as const;
-/** The next number is -1, which chown(2) takes for no id. */
-const ID_MAX = 2 ** 32 - 2;
 /** Leaves room for a number within the 63 characters of a name. */
 const NAME_LENGTH_MAX = 56;
 
@@ -40,7 +39,7 @@ export function uidRefusal(uid: number, uidMin: number): string | undefined {
 /** Undefined unless `value` is a uid or gid, as a number or in decimal digits. */
 export function idOf(value: unknown): number | undefined {
   const isDecimal = (typeof value === 'string' || typeof value === 'number') && /^\d{1,10}$/.test(`${value}`);
-  return isDecimal && Number(value) <= ID_MAX ? Number(value) : undefined;
+  return isDecimal && Number(value) <= OWNER_ID_MAX ? Number(value) : undefined;
 }
 
 /** The nearest name that a client can have. */

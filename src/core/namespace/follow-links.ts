@@ -1,4 +1,5 @@
 import { equalBytes, toBinary } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { isBefore, msOfInstant } from '../../base/instant.ts';
 import { isRegular } from '../../base/posix.ts';
 import type {
@@ -66,9 +67,8 @@ function indexOf(list: SharedLinkList): Index {
   for (const link of list.links) {
     for (const place of [link.follows?.at, link.follows?.left?.name]) {
       if (place === undefined) continue;
-      const names = index.get(place.parent) ?? new Map<string, SharedLink[]>();
-      const name = toBinary(place.name);
-      index.set(place.parent, names.set(name, [...(names.get(name) ?? []), link]));
+      const names = getOrInsert(index, place.parent, () => new Map<string, SharedLink[]>());
+      getOrInsert(names, toBinary(place.name), () => []).push(link);
     }
   }
   INDEXES.set(list, index);

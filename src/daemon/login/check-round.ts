@@ -54,13 +54,14 @@ export async function checkPeople(
   way: Way,
   settings: LoginSettings | undefined,
 ): Promise<void> {
+  const all = (await components.clients()).filter(isCheckable);
+  if (all.length === 0 && settings?.[way] === undefined) return;
   const makers = new Set((await readLinks(replica.state)).map(({ maker }) => maker));
   // The others have nothing to lose, and their next login checks them.
   const hasStake = (each: ClientRights): boolean =>
     each.directory?.barred !== undefined ||
     (each.directory?.sessions.length ?? 0) + credentialsOf(each).length > 0 ||
     makers.has(each.name);
-  const all = (await components.clients()).filter(isCheckable);
   const round = new Round(components, replica, renewals);
   const refusal = offReason(way);
   if (way === 'ldap') {

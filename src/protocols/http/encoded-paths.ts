@@ -1,4 +1,5 @@
 import { unless } from '../../base/errno.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFDIR } from '../../base/posix.ts';
@@ -33,8 +34,8 @@ export class EncodedPaths {
   async #names(ino: number, texts: readonly string[]): Promise<Uint8Array[] | undefined> {
     if (!texts.some((text) => text.includes('\ufffd'))) return texts.map((text) => Buffer.from(text));
     const { parent } = await this.#meta.getattr(ino as Ino, this.#signal);
-    if (!this.#listed.has(parent)) this.#listed.set(parent, this.#subdirectories(parent as Ino));
-    const name = (await this.#listed.get(parent))?.get(ino);
+    const listed = await getOrInsert(this.#listed, parent, () => this.#subdirectories(parent as Ino));
+    const name = listed.get(ino);
     const above = await this.#names(parent, texts.slice(0, -1));
     return name && above && [...above, name];
   }

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { isServerId } from '../../../base/address.ts';
 import { FsError } from '../../../base/errno.ts';
+import { OWNER_ID_MAX } from '../../../base/limits.ts';
 import { PATH_LENGTH_MAX } from '../../../core/rules/limits.ts';
 import type { Login } from '../../../gen/ringfs/v1/on_behalf.ts';
 import type { HttpMethod, HttpReply, HttpRequest, HttpRoute } from '../../../ports/http.ts';
@@ -16,8 +17,6 @@ import { requireAdministrator } from './overview.ts';
 
 const PEOPLE_DEFAULT = 50;
 const PEOPLE_MAX = 1_000;
-/** One more means "unchanged" to chown(2). */
-const OWNER_ID_MAX = 2 ** 32 - 2;
 
 const NO_LOGINS =
   'this gateway has no logins, so it has no tokens, and changes no people or quotas; use the commands on a server, or run: ringfs gateway enable';
