@@ -134,7 +134,7 @@ export class OpenFile {
   }
 
   /**
-   * `stream` that tells the holes, and takes no time for them. Each part is valid until the next one
+   * `stream` that tells the holes, and takes no time for them. Each part is valid until the next
    * is asked for. A new buffer for each would cost page faults, and collections of the whole heap.
    *
    * @internal

@@ -15,7 +15,7 @@ import { ModelWorker } from './model-worker.ts';
 import { RenameKernel } from './rename-kernel.ts';
 
 const TRAITS = { checksPermissions: false, revalidatesTargets: true, hidesThreads: false };
-/** An open with one repetition has fewer requests, and each has a step before and after its work. */
+/** Each request has two steps. These cover an open with its repetition. */
 const STEPS = 14;
 const [EARLIER_THREAD, THREAD] = [11, 12];
 
