@@ -87,7 +87,6 @@ export const integer =
     throw new InvalidArgumentError(`Write a whole number from ${min} to ${max}.`);
   };
 
-/** 2^32 - 1 is not an id: chown(2) reads it as "do not change". */
 export const parseUserId = integer(0, OWNER_ID_MAX);
 
 export function parseOwner(text: string): { readonly uid: number; readonly gid: number } {

@@ -17,6 +17,7 @@ import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/
 import { changeRights } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { needLevel } from '../../admin/need-level.ts';
+import { wayOf } from '../../core/login/binding.ts';
 import { credentialsOf, endingWith, generationOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
@@ -132,7 +133,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client, accepted: reado
     addedAt: isoTime(added?.sec ?? 0),
     connectedFrom,
     suspended,
-    ...(rights.directory && { login: rights.directory.way || null, barred: rights.directory.barred ?? null }),
+    ...(rights.directory && { login: wayOf(rights) ?? null, barred: rights.directory.barred ?? null }),
     credentials,
   };
 }

@@ -1,10 +1,10 @@
 import { DAY } from '../../base/duration.ts';
 import type { Lockout, OidcSettings } from '../../gen/ringfs/v1/login.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
-import { credentialsOf } from '../namespace/credentials.ts';
 import { WAYS, type Way, wayOf } from './binding.ts';
 import { uidRefusal } from './policy.ts';
 import { offReason, REMOVED, UNBOUND } from './reasons.ts';
+import { hasAccess } from './standing.ts';
 
 /** Many people who are barred at once are more likely a mistake than a decision. */
 
@@ -49,11 +49,7 @@ function lockoutOf(way: Way, people: readonly ClientRights[], nowSec: number): L
     return isRecent ? causeOf(barred, way) : [];
   });
   // A check passes over the people who have nothing to lose, so they must not lower the share.
-  const spared = people.filter(
-    (each) =>
-      each.directory!.barred === undefined &&
-      each.directory!.sessions.length + credentialsOf(each).length > 0,
-  );
+  const spared = people.filter((each) => each.directory!.barred === undefined && hasAccess(each));
   const [barred, all] = [causes.length, causes.length + spared.length];
   if (barred < Math.max(2, Math.min(BARRED_MIN, all), all * SHARE_MIN)) return [];
   const counts = new Map<string, number>();

@@ -1,5 +1,6 @@
 import type { DirectoryBinding, DirectoryPerson, LdapFinding, Unbinding } from '../../gen/ringfs/v1/login.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import { credentialsOf } from '../namespace/credentials.ts';
 import { wayOf, withKeptGroups, withPerson } from './binding.ts';
 import { UNBOUND } from './reasons.ts';
 
@@ -34,6 +35,10 @@ export const withConfirmation = (
     { refusal: undefined, isAdministrator: person.isAdministrator },
     nowSec,
   );
+
+/** Whether she has a session, a key or a token. */
+export const hasAccess = (client: ClientRights): boolean =>
+  (client.directory?.sessions.length ?? 0) + credentialsOf(client).length > 0;
 
 export const takesLdapGroups = (client: ClientRights): boolean =>
   wayOf(client) === 'ldap' || client.directory?.hasLdapGroups === true;

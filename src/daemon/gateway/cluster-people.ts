@@ -12,6 +12,7 @@ import { isOfPerson } from '../../admin/clients/person.ts';
 import { revokeNames, revokeUid } from '../../admin/clients/revoke.ts';
 import { askForLinks, listRights } from '../../admin/cluster-client.ts';
 import { FsError, unless } from '../../base/errno.ts';
+import { wayOf } from '../../core/login/binding.ts';
 import { byName } from '../../core/namespace/client-shelves.ts';
 import {
   CREDENTIALS_MAX,
@@ -127,7 +128,7 @@ export class ClusterPeople implements PeopleChores {
         isThisLogin: login?.name === name && login.keyId === each.keyId,
       }));
       const refusal = login?.name === name ? selfServiceRefusal(rights) : undefined;
-      const way = rights.directory?.way || null;
+      const way = wayOf(rights) ?? null;
       return {
         name,
         credentials,
@@ -177,7 +178,7 @@ export const clientJson = (rights: ClientRights): object => ({
   owner: rights.squash ?? null,
   ...(rights.rootSquash === true && { rootSquash: true }),
   suspended: rights.suspended === true,
-  ...(rights.directory && { login: rights.directory.way || null, barred: rights.directory.barred ?? null }),
+  ...(rights.directory && { login: wayOf(rights) ?? null, barred: rights.directory.barred ?? null }),
   labels: credentialsOf(rights).map(({ label }) => label),
 });
 

@@ -16,6 +16,7 @@ import type { Claims } from '../../core/login/claims.ts';
 import type { Verdict } from '../../core/login/policy.ts';
 import { ENDED, LOST, offReason, UNBOUND } from '../../core/login/reasons.ts';
 import {
+  hasAccess,
   isSameStanding,
   rightsText,
   withBinding,
@@ -23,7 +24,6 @@ import {
   withFinding,
 } from '../../core/login/standing.ts';
 import { readClient } from '../../core/namespace/client-shelves.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
 import { readLinks } from '../../core/namespace/links.ts';
 import { readRefreshToken } from '../../core/namespace/logins.ts';
 import type { Deed } from '../../core/rules/audit.ts';
@@ -59,9 +59,7 @@ export async function checkPeople(
   const makers = new Set((await readLinks(replica.state)).map(({ maker }) => maker));
   // The others have nothing to lose, and their next login checks them.
   const hasStake = (each: ClientRights): boolean =>
-    each.directory?.barred !== undefined ||
-    (each.directory?.sessions.length ?? 0) + credentialsOf(each).length > 0 ||
-    makers.has(each.name);
+    each.directory?.barred !== undefined || hasAccess(each) || makers.has(each.name);
   const round = new Round(components, replica, renewals);
   const refusal = offReason(way);
   if (way === 'ldap') {

@@ -1,4 +1,4 @@
-import { deferred } from '../../base/async.ts';
+import { settlesWithin } from '../../base/async.ts';
 import { DIRECTORY_SILENCE_MS } from '../../io/login/directory-error.ts';
 import type { Timers } from '../../ports/clock.ts';
 
@@ -46,16 +46,11 @@ export class Renewals {
         throw error;
       },
     );
-    const silence = deferred<'late'>();
-    const timer = this.#timers.after(DIRECTORY_SILENCE_MS, () => silence.resolve('late'));
-    let first: T | undefined | 'late';
-    try {
-      first = await Promise.race([answer, silence.promise]);
-      return first;
-    } finally {
-      timer.cancel();
-      if (first === 'late') void finish(answer).finally(() => this.#underWay.delete(name));
-      else this.#underWay.delete(name);
+    if (await settlesWithin(answer, DIRECTORY_SILENCE_MS, this.#timers)) {
+      this.#underWay.delete(name);
+      return await answer;
     }
+    void finish(answer).finally(() => this.#underWay.delete(name));
+    return 'late';
   }
 }

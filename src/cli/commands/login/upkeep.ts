@@ -49,7 +49,7 @@ export async function runLoginDisable(way: Way, flags: ClusterFlags): Promise<vo
       'first change that, or turn it off',
     );
   }
-  const people = (await peopleOf(flags)).filter(({ directory }) => directory?.way === way).length;
+  const people = (await peopleOf(flags)).filter((each) => wayOf(each) === way).length;
   if (flags.dryRun !== true) {
     // The secret stays, so that the stored refresh tokens work again with the same provider.
     await storeOf(flags).change(async ({ settings, state }) => ({
